@@ -74,7 +74,7 @@ SMALL_BODY_BYTES = 16 << 10  # is decoded in less time than it takes to hand it 
 LOOK_S = 1.0  # between checks whether the event loop has ended
 # Set for a request that a follower may answer; otherwise None.
 MAX_STALENESS_S: ContextVar[float | None] = ContextVar("max_staleness_s", default=None)
-# Set for a request that has reached the leader of a cluster: it runs in this term or not at all.
+# Set for a request that a node of a cluster answers. At the leader it runs in this term or not at all.
 TERM: ContextVar[Term | None] = ContextVar("term", default=None)
 
 
@@ -129,12 +129,13 @@ class Service:
 
     def require(
         self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, in_transaction: bool = False
-    ) -> None:
+    ) -> Term | None:
         """Blocks, so call it in a thread. Raises NotLeader if another node has to answer."""
-        if self.host is not None:
-            self.host.require(
-                reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s, in_transaction=in_transaction
-            )
+        if self.host is None:
+            return None
+        return self.host.require(
+            reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s, in_transaction=in_transaction
+        )
 
     def graphql(self, session: Session) -> GraphqlSession:
         """What runs a GraphQL request of this session."""
@@ -468,9 +469,11 @@ class RequestSession:
         self._cancellation.check()
         self._service.callers.require(self._caller)  # it may have waited for its turn
         near = self._max_staleness_s
-        self._service.require(
+        term = self._service.require(
             reads_anywhere=near is not None, max_staleness_s=near or 0, in_transaction=self._lease is not None
         )
+        if self._term is not None and self._term.is_remote:  # a follower's WebSocket outlives its term
+            self._term = term
         session = self._own_session()
         session.within = self._cancellation
         if near is not None:

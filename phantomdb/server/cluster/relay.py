@@ -2,7 +2,7 @@
 
     client --> any node --> console, /health, /metrics ...: answered here
                         '-> reads with the header Phantom-Read: nearest, too
-                        '-> statements outside transactions, too, once tables are sharded
+                        '-> statements outside transactions, too, and WebSockets
                         '-> SQL, a mutation or a write of documents that names one hash slot --> the leader of its group
                         '-> the next page of a result --> the node that has it
                         '-> all else, when another node leads --> the leader, with the same headers, key and body
@@ -11,7 +11,7 @@ An ASGI middleware. The leader checks permissions as if it had been asked direct
 node that does not lead, or leads in another term, answers a forwarded request with 421, and the first node looks the
 leader up again.
 
-Nobody waits for a leader that has a successor. WebSockets and event streams end, so that their clients come again. A
+Nobody waits for a leader that has a successor. Its event streams end, so that their clients come again. A
 request goes to the successor if repeating it is harmless, or if the log shows that the old leader committed nothing
 after it was sent. Only otherwise does the client get commit_unknown.
 """
@@ -20,16 +20,15 @@ from __future__ import annotations
 
 import asyncio
 import re
-import socket
 import ssl
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from functools import partial
+from math import inf
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
-from urllib.parse import urlsplit
+from typing import TYPE_CHECKING
 
 from starlette.requests import ClientDisconnect
 
@@ -37,7 +36,7 @@ from phantomdb.core.access.effects import may_reading_write
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.server import failures
 from phantomdb.server.cluster.succession import Succession, within
-from phantomdb.server.cluster.upstream import CONNECT_S, Upstreams
+from phantomdb.server.cluster.upstream import Upstreams
 from phantomdb.server.delivery import LOST, Delivery
 from phantomdb.server.service import MAX_STALENESS_S, PATIENCE_S, TERM
 
@@ -74,7 +73,6 @@ _OF_CONNECTION = {
     b"date",
     PASSED_ON,
 }
-_OF_HANDSHAKE = b"sec-websocket-"
 CONFLICT, UNAVAILABLE = 409, 503
 _NOT_LEADER = re.compile(rb'\{"error":\{"code":"not_leader"')  # how failures.answer() begins
 _BUSY = re.compile(rb'\{"error":\{"code":"transaction_busy"')
@@ -142,11 +140,13 @@ class Relay:
                 if holder == member.replica
                 else self._forward(member, scope, receive, send)
             )
+        elif scope["type"] == "websocket":
+            await self._answer_here(member, await _term_of(member), scope, receive, send)
         elif (max_staleness_s := _near(scope)) is not None and member.is_sound and not term.leads:
             MAX_STALENESS_S.set(max_staleness_s)
             await self._app(scope, receive, send)
         elif (
-            member.is_sharded
+            member.runs_anywhere
             and member.is_sound
             and passed_on in (None, TO_ROWS)
             and scope["path"].startswith(STATEMENTS)
@@ -154,7 +154,7 @@ class Relay:
         ):
             await self._answer_in_any_term(member, scope, receive, send)
         elif term.leads and passed_on in (None, _mark(member.node.raft.term)):
-            await self._answer_here(term, scope, receive, send)
+            await self._answer_here(member, term, scope, receive, send)
         else:
             await self._forward(member, scope, receive, send)
 
@@ -164,21 +164,13 @@ class Relay:
             raise caller  # only this node sees the client's address
         if PASSED_ON in dict(scope["headers"]):
             raise NotMe
-        if scope["type"] == "websocket":
-            await receive()  # the websocket.connect message
-            await self._at_leader(member, scope, send, lambda attempt: self._talk(attempt, scope, receive, send))
-            return
         body = _Body(receive)
         await body.begin()
-        asking = self._at_leader(member, scope, send, lambda attempt: self._ask(attempt, scope, body, send), body)
-        await _unless_gone(asking, body)
+        await _unless_gone(self._at_leader(member, scope, body, send), body)
 
     async def _answer_in_any_term(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
         """A request that the end of a term has stopped without any effect runs again in the next."""
-        if scope["type"] == "websocket":
-            await self._answer_here(await _term_of(member), scope, receive, send)
-            return
-        body, deadline = _Body(receive), time.monotonic() + SEARCH_S
+        body, deadline = _Body(receive), inf
         await body.begin()
         held: list[Message] = []  # the start of an answer that may be a refusal
 
@@ -190,12 +182,12 @@ class Relay:
                     await send(held.pop())
                 await send(message)
 
-        if body.is_buffered and PASSED_ON not in dict(scope["headers"]):
+        if member.is_sharded and body.is_buffered and PASSED_ON not in dict(scope["headers"]):
             scope["state"]["offer"] = partial(_offer, member)  # for the routes of STATEMENTS
         while True:
             may_repeat = time.monotonic() < deadline
             try:
-                await self._answer_here(await _term_of(member), scope, body.replayed(), unless_refused)
+                await self._answer_here(member, await _term_of(member), scope, body.replayed(), unless_refused)
             except _Elsewhere as elsewhere:
                 del scope["state"]["offer"]
                 delivery = await self._answer_at_rows(member, elsewhere.node, scope, body, send)
@@ -205,6 +197,10 @@ class Relay:
             if not held:
                 return
             held.clear()
+            if not member.is_sound:  # it has begun to stop, say
+                await self._forward(member, scope, body.replayed(), send)
+                return
+            deadline = min(deadline, time.monotonic() + SEARCH_S)
             await asyncio.sleep(PAUSE_S)
 
     async def _answer_at_rows(self, member: Member, node: int, scope: Scope, body: _Body, send: Send) -> Delivery:
@@ -214,7 +210,7 @@ class Relay:
         await _unless_gone(self._ask(attempt, scope, body, send), body, lambda: node in member.node.neighbours)
         return attempt.delivery
 
-    async def _answer_here(self, term: Term, scope: Scope, receive: Receive, send: Send) -> None:
+    async def _answer_here(self, member: Member, term: Term, scope: Scope, receive: Receive, send: Send) -> None:
         is_socket, is_begun = scope["type"] == "websocket", False
 
         async def noted(message: Message) -> None:
@@ -222,9 +218,12 @@ class Relay:
             is_begun = True
             await send(message)
 
+        def is_endless() -> bool:
+            return is_socket or (is_begun and bool(scope["state"].get("is_endless")))
+
         TERM.set(term)
         try:
-            async with within(term, lambda: is_socket or (is_begun and scope["state"].get("is_endless"))):
+            async with within(term, is_endless, partial(_term_of, member)):
                 await self._app(scope, receive, noted)
         except TimeoutError:
             if not term.is_over:
@@ -245,17 +244,10 @@ class Relay:
 
     # ---------------------------------------------------------------- requests
 
-    async def _at_leader(
-        self,
-        member: Member,
-        scope: Scope,
-        send: Send,
-        ask: Callable[[_Attempt], Awaitable[None]],
-        body: _Body | None = None,
-    ) -> None:
-        """Calls `ask` until a leader answers. Raises NotLeader, CommitUnknown, and the errors of reading the body."""
-        is_socket, deadline, may_have_committed = scope["type"] == "websocket", None, False
-        grace_s = 0 if is_socket else TRANSFER_GRACE_S if scope["path"] == TRANSFER else GRACE_S
+    async def _at_leader(self, member: Member, scope: Scope, body: _Body, send: Send) -> None:
+        """Asks until a leader answers. Raises NotLeader, CommitUnknown, and the errors of reading the body."""
+        deadline, may_have_committed = None, False
+        grace_s = TRANSFER_GRACE_S if scope["path"] == TRANSFER else GRACE_S
         try:
             while True:
                 attempt = await _attempt(member)
@@ -264,14 +256,14 @@ class Relay:
                     attempt.url = member.identity.locations[holder].http
                 with suppress(TimeoutError):
                     async with self._succession.limit(member, attempt.term, grace_s):
-                        await ask(attempt)
+                        await self._ask(attempt, scope, body, send)
                 is_lost = attempt.delivery is Delivery.UNKNOWN
                 is_idempotent = is_lost and await _is_idempotent(member, self._host.database, attempt, scope)
                 if not attempt.delivery.must_run_again(is_idempotent=is_idempotent):
                     break
                 may_have_committed |= is_lost and scope["path"].endswith("/commit")
                 deadline = deadline or time.monotonic() + SEARCH_S
-                if (body is not None and body.is_used_up) or time.monotonic() > deadline:
+                if body.is_used_up or time.monotonic() > deadline:
                     if holder is None:
                         raise member.elsewhere("the leader does not answer")
                     raise failures.NotFound(
@@ -282,7 +274,7 @@ class Relay:
             if may_have_committed:
                 raise CommitUnknown(LOST) from None
             raise
-        if not attempt.is_whole and (is_socket or scope["state"]["is_endless"]):  # else the client sees it truncated
+        if not attempt.is_whole and scope["state"]["is_endless"]:  # else the client sees it truncated
             await _end(scope, send)
 
     async def _ask(self, attempt: _Attempt, scope: Scope, body: _Body, send: Send) -> None:
@@ -318,71 +310,6 @@ class Relay:
             pass
         finally:
             upstream.release()
-
-    # ---------------------------------------------------------------- WebSockets
-
-    async def _talk(self, attempt: _Attempt, scope: Scope, receive: Receive, send: Send) -> None:
-        """Notes in `attempt` how far it came."""
-        from websockets.asyncio.client import connect
-        from websockets.exceptions import WebSocketException
-
-        address, headers = urlsplit(attempt.url), dict(scope["headers"])
-        is_sealed = address.scheme == "https"
-        tls: dict[str, Any] = {"ssl": self._trusting(), "server_hostname": address.hostname} if is_sealed else {}
-        query = scope["query_string"].decode("latin-1")
-        target = scope["raw_path"].decode("latin-1") + (f"?{query}" if query else "")
-        try:
-            connection = await asyncio.get_running_loop().run_in_executor(
-                None, socket.create_connection, (address.hostname, address.port), CONNECT_S
-            )
-            connection.setblocking(False)
-            # The host is the one that the client has named: the leader compares it with the page's origin.
-            upstream = await connect(
-                f"{'wss' if is_sealed else 'ws'}://{headers.get(b'host', b'localhost').decode('latin-1')}{target}",
-                sock=connection,
-                subprotocols=scope["subprotocols"] or None,
-                compression=None,
-                user_agent_header=None,
-                additional_headers=[
-                    (name.decode("latin-1"), value.decode("latin-1"))
-                    for name, value in [*_passed(scope["headers"]), (PASSED_ON, _mark(attempt.term))]
-                    if name != b"host" and not name.startswith(_OF_HANDSHAKE)
-                ],
-                max_size=None,
-                close_timeout=GRACE_S,
-                **tls,
-            )
-        except (OSError, TimeoutError, WebSocketException):
-            return
-        async with upstream:
-            attempt.delivery = Delivery.ANSWERED
-            await send({"type": "websocket.accept", "subprotocol": upstream.subprotocol})
-
-            async def forth() -> None:
-                while (message := await receive())["type"] == "websocket.receive":
-                    text = message.get("text")
-                    await upstream.send(message["bytes"] if text is None else text)
-
-            async def back() -> None:
-                async for message in upstream:
-                    await send({"type": "websocket.send", "text" if isinstance(message, str) else "bytes": message})
-
-            ways = [asyncio.ensure_future(way()) for way in (forth, back)]
-            try:
-                await asyncio.wait(ways, return_when=asyncio.FIRST_COMPLETED)
-            finally:
-                for way in ways:
-                    way.cancel()
-                await asyncio.gather(*ways, return_exceptions=True)
-        code, attempt.is_whole = upstream.protocol.close_code or SERVICE_RESTART, True
-        with suppress(RuntimeError):  # the client has already left
-            await send(
-                {
-                    "type": "websocket.close",
-                    "reason": upstream.protocol.close_reason or "",
-                    "code": SERVICE_RESTART if code in (1005, 1006, 1015) else code,
-                }
-            )
 
 
 async def _unless_gone(
@@ -438,8 +365,7 @@ def _near(scope: Scope) -> float | None:
     and Phantom-Max-Staleness (seconds). None: it needs the leader."""
     headers = dict(scope["headers"])
     if (
-        scope["type"] != "http"
-        or headers.get(b"phantom-read") != b"nearest"
+        headers.get(b"phantom-read") != b"nearest"
         or b"phantom-transaction" in headers
         or not scope["path"].startswith(READABLE)
     ):

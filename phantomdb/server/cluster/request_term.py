@@ -52,22 +52,35 @@ class OnlyReads:
         return False
 
 
+def needs(term: Term, session: Session) -> bool:
+    """Whether the session's running statement has to stop when the term ends. That of a follower outside a transaction
+    goes on, as long as it only reads: see Effects."""
+    return not term.is_remote or session.in_transaction or session.advisory_holder.holds_any
+
+
 @contextmanager
 def in_term(term: Term | None, session: Session, cancellation: Cancellation) -> Iterator[None]:
-    """Stops the block's statements when the term ends. It then raises NotLeader if nothing was committed, otherwise
-    CommitUnknown. So it does if a lost leader fails a statement while the term lasts, since a follower may be refused
-    before it hears of the election. With None it does nothing."""
+    """Stops the block's statements when the term ends, unless they can do without it. It then raises NotLeader if
+    nothing was committed, otherwise CommitUnknown. So it does if a lost leader fails a statement while the term lasts,
+    since a follower may be refused before it hears of the election. With None it does nothing."""
     if term is None:
         yield
         return
     effects = Effects(term)
     session.commits = session.commits or effects  # a transaction of several requests has a receipt instead
-    forget = term.watch(cancellation.cancel)
+    is_stopped = False
+
+    def stop() -> None:
+        nonlocal is_stopped
+        if is_stopped := needs(term, session):
+            cancellation.cancel()
+
+    forget = term.watch(stop)
     try:
         term.require()
         yield
     except (GroupUnavailable, NotLeader, StatementCancelled) as error:
-        if isinstance(error, StatementCancelled) and not term.is_over:
+        if isinstance(error, StatementCancelled) and not is_stopped:
             raise
         if effects.are_any:
             raise CommitUnknown("the leader was lost when the request had taken effect, wholly or in part") from None

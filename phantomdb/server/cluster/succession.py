@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from typing import TYPE_CHECKING
+
+from phantomdb.core.errors import PhantomError
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
@@ -55,21 +57,34 @@ class Succession:
 
 
 @asynccontextmanager
-async def within(term: Term, is_endless: Callable[[], object]) -> AsyncIterator[None]:
+async def within(
+    term: Term, is_endless: Callable[[], bool], next_term: Callable[[], Awaitable[Term]]
+) -> AsyncIterator[None]:
     """Limits a request that this node answers itself. Once the term is over, raises TimeoutError in the block as soon
-    as `is_endless()` is true; other requests end by themselves."""
+    as `is_endless()` is true; other requests end by themselves. At a follower the block goes on, as long as there is a
+    `next_term()`: without one the node may be cut off, and its subscribers would wait in vain."""
     loop, is_left = asyncio.get_running_loop(), False
+    following: asyncio.Task[None] | None = None
 
-    def check() -> None:
+    async def follow() -> None:
+        nonlocal term, forget
+        while not is_endless():
+            await asyncio.sleep(LOOK_S)
+        with suppress(PhantomError):
+            if term.is_remote:
+                term = await next_term()
+                forget = term.watch(ended)
+                return
+        limit.reschedule(0)
+
+    def begin_following() -> None:
+        nonlocal following
         if not is_left:
-            if is_endless():
-                limit.reschedule(0)
-            else:
-                loop.call_later(LOOK_S, check)
+            following = loop.create_task(follow())
 
     def ended() -> None:
         with suppress(RuntimeError):  # the loop has ended
-            loop.call_soon_threadsafe(check)
+            loop.call_soon_threadsafe(begin_following)
 
     async with asyncio.timeout(None) as limit:
         forget = term.watch(ended)
@@ -78,3 +93,5 @@ async def within(term: Term, is_endless: Callable[[], object]) -> AsyncIterator[
         finally:
             is_left = True
             forget()
+            if following is not None:
+                following.cancel()

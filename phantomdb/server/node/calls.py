@@ -24,11 +24,14 @@ from phantomdb.core.errors import (
     NotLeader,
     OwnSessionNeeded,
     PhantomError,
+    RetryableConflict,
     SnapshotClosed,
 )
+from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role, role_named
+from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
@@ -49,10 +52,11 @@ from phantomdb.protocol.answers import (
     Written,
 )
 from phantomdb.protocol.calls import CALLS, checked
-from phantomdb.protocol.errors import Overloaded, Unauthorized, described
+from phantomdb.protocol.errors import Overloaded, TransactionLost, Unauthorized, described
 from phantomdb.protocol.types import type_to_wire
 from phantomdb.protocol.values import unpacked
 from phantomdb.server.admission.client import Kind
+from phantomdb.server.cluster.request_term import Effects
 from phantomdb.server.node import routes, unreadable
 from phantomdb.server.node.fast_calls import FastCalls, FastPeer
 from phantomdb.server.node.paging import paged
@@ -67,6 +71,7 @@ from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
     from phantomdb.core.query.sessions.settings import SettingsSnapshot
+    from phantomdb.core.storage.term import Term
     from phantomdb.core.storage.timestamps import AsOf
     from phantomdb.core.support.shortcuts import Reason
     from phantomdb.server.admission.client import Client
@@ -123,6 +128,7 @@ class Connection(Holder, FastPeer, Protocol):
 
     def admit(self) -> None: ...
     def hang_up(self) -> None: ...
+    def between_calls(self, task: Callable[[], object]) -> None: ...
 
 
 class Calls(SessionCalls):
@@ -133,7 +139,9 @@ class Calls(SessionCalls):
         self._server, self._peer = server, peer
         self._takes_arrow = False
         self._takes_json_text = False
-        self.placement = Placement(server.host, self._end_with_term, self._outlives_term)
+        self.placement = Placement(server.host, self._end_with_term, self._goes_on)
+        self._admitted: Cancellation | None = None  # of the running call, once a node of a cluster has let it in
+        self._cut_short: Cancellation | None = None  # of the last call that the end of its term has cancelled
         self._settings: dict[str, str] = {}  # of the session, as the client knows them
         self._first_settings: SettingsSnapshot | None = None  # those of a new session
         self._texts: dict[str, int] = {}  # statements that the client may name by a number
@@ -191,7 +199,10 @@ class Calls(SessionCalls):
             self.placement.greet(arguments[0])
         if name not in _WITHOUT_SESSION:
             self._require_node()
+        is_lost = self.placement.bound_term is not None and self.has_lost_transaction
         try:
+            if is_lost:
+                self.refuse_in_lost_transaction(name)
             if self.receipts is not None and name in _CHANGING:
                 if self._is_fence_deferred:
                     self._fence_for(name, arguments)
@@ -202,14 +213,18 @@ class Calls(SessionCalls):
                     self._configure(settings)
                 return answer
             return call(*arguments).wire()
-        except NotLeader as error:  # the term is over, or this node can only read
+        except (NotLeader, CommitUnknown, RetryableConflict, StatementCancelled) as error:
             self._drop_download()
-            raise error if host is None else host.named(error) from None
+            if self._is_loss_of_transaction(error) or (is_lost and isinstance(error, RetryableConflict)):
+                raise TransactionLost(LOST) from None
+            if isinstance(error, NotLeader) and host is not None:  # the term is over, or this node can only read
+                raise host.named(error) from None
+            raise
         except BaseException:
             self._drop_download()
             raise
         finally:
-            self._download = None
+            self._download = self._admitted = None
             self.count_transaction(number)
             if self.placement.is_loose and self._session is not None and self.state & State.HOLDS_STATE:
                 self.placement.bind()
@@ -236,29 +251,70 @@ class Calls(SessionCalls):
             stream.close()
         self._interruption.cancel()
 
+    # ---------------------------------------------------------------- terms
+
     def _require_node(self) -> None:
         """Raises NotLeader."""
         placement, host = self.placement, self._server.host
         before = placement.bound_term
         placement.require(in_transaction=self.in_transaction)
-        if placement.bound_term is not before and self._session is not None and host and host.member:
+        if placement.bound_term is None or self._session is None or host is None or host.member is None:
+            return
+        if placement.bound_term is not before:
             try:
+                if before is not None:
+                    self.lose_transaction()
                 host.member.temporary_tables.require(self._session.temporary)
             except BaseException:
                 self._end_with_term()
                 raise
-            if self.receipts is not None and before is not None:
-                self.receipts.term = placement.bound_term
+        self._admitted = self._interruption
+        self._note_term()
 
+    def _note_term(self) -> None:
+        """Keeps the running call from committing after its term."""
+        if self.receipts is not None and (term := self.placement.bound_term) is not None:
+            self.receipts.effects = Effects(term)
+
+    @property
     def _outlives_term(self) -> bool:
-        """Whether the connection holds no lock, and something that a new one would lack. Others come again unnoticed,
-        and so find another node if this one is cut off."""
+        """Whether the connection has a transaction, or something that a new one would lack, and no advisory lock.
+        Others come again unnoticed, and so find another node if this one is cut off."""
         session = self._session
-        if session is None or self.receipts is None:  # these keep a running call from committing after its term
+        if session is None or self.receipts is None or session.advisory_holder.holds_any or self._streams:
             return False
-        if self.in_transaction or session.advisory_holder.holds_any or self._streams:
+        return bool(self.in_transaction or self.state or self._results or self._files or self._snapshots)
+
+    def _goes_on(self, over: Term) -> bool:
+        """Returns whether the session outlives a follower's term. Its transaction does not, and is rolled back at once,
+        so that nobody waits for its rows. Any thread may call this."""
+        running = self._admitted
+        if not self._outlives_term:
             return False
-        return bool(self.state & State.HOLDS_STATE or self._results or self._files)
+        if self.in_transaction and not self.has_lost_transaction:
+            if running is not None:
+                self._cut_short = running
+                running.cancel()
+            self._peer.between_calls(lambda: self.placement.bound_term is over and self.lose_transaction())
+        return True
+
+    def _is_loss_of_transaction(self, error: PhantomError) -> bool:
+        """Whether the error comes from the end of a follower's term, and costs only the call's transaction. If the call
+        may have taken effect, the connection ends instead, and its receipt tells."""
+        term, effects = self.placement.bound_term, self.receipts and self.receipts.effects
+        if term is None or not term.is_remote or effects is None or self._is_fence_deferred:
+            return False
+        if isinstance(error, StatementCancelled):
+            is_by_term = self._cut_short is self._interruption
+        else:  # a follower may be refused before it hears of the election
+            is_by_term = isinstance(error, NotLeader) or (term.is_over and isinstance(error, CommitUnknown))
+        if not is_by_term:
+            return False
+        if isinstance(error, CommitUnknown) or effects.are_any or not self._outlives_term:
+            self._end_with_term()
+            return False
+        self.lose_transaction()
+        return True
 
     def _end_with_term(self) -> None:
         """A session ends with its leader's term, as if the server had died: every client knows what is lost then, and
@@ -367,7 +423,7 @@ class Calls(SessionCalls):
     def _take_receipts(self, fence: bytes | None) -> None:
         assert self._identity is not None
         self.receipts = Receipts(self.session, self._identity, self._window, fence=fence)
-        self.receipts.term = self.placement.bound_term
+        self._note_term()
 
     def _configure(self, settings: dict[str, str]) -> None:
         for name, value in settings.items():

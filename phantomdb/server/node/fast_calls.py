@@ -83,8 +83,8 @@ class FastCalls:
             session.engine.shortcuts.are_on
             and session.settings.only_executor is None
             and (inner is None or (inner.scope == session.scope and inner.settings.only_executor is None))
-            and not (transaction and transaction.is_holding)
-        )  # its statements may wait for locks
+            and not (transaction and (transaction.is_holding or calls.has_lost_transaction))
+        )  # the statements of one that holds may wait for locks
 
     def learn(self, number: int, text: str, parameters: object) -> None:
         """Called when a statement has run. A run with such parameters may then be inline, and has the same columns."""

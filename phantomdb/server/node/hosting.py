@@ -19,7 +19,7 @@ from phantomdb.core.storage.term import LOST
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.server.admission.client import Kind
-from phantomdb.server.cluster.request_term import Effects
+from phantomdb.server.cluster.request_term import Effects, needs
 from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
@@ -157,15 +157,13 @@ class NodeHost:
         self._has_term = term is None or not term.is_over
 
     def _note_end_of(self, term: Term) -> None:
-        """A follower's statement outside a transaction goes on, as long as it only reads: see Effects."""
         self._has_term, running = False, self._running
         if (session := self._session) is None:
             return
-        has_locks = session.in_transaction or session.advisory_holder.holds_any
-        if running is not None and self in self._working and (has_locks or not term.is_remote):
+        if running is not None and self in self._working and needs(term, session):
             self._cut_short = running
             running.cancel()
-        if has_locks:
+        if session.in_transaction or session.advisory_holder.holds_any:
             self.has_locks_to_drop = True
             self.wake()
 

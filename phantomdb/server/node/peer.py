@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import threading
 from collections import deque
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CommitUnknown, CorruptionError, InvalidArgument, LimitExceeded
@@ -243,6 +244,16 @@ class Peer(Sender):
             self._begin(call)
         self._server.submit(self._work, call)
 
+    def between_calls(self, task: Callable[[], object]) -> None:
+        """Has a thread run `task` as if it were the next call, and sends no answer. Any thread may call this."""
+
+        def add() -> None:
+            if not self._is_gone:
+                self.dispatcher.take_thread()
+                self._called([None, task], 0)
+
+        self._server.soon(add)
+
     def _begin(self, call: Message) -> None:
         """Marks the call as running, so that it can be interrupted from here on. The caller holds the mutex."""
         self._running = call[0]
@@ -343,16 +354,24 @@ class Peer(Sender):
         call: Message | None = first
         is_gone = False
         while call is not None:
-            message = self._message(self.answer(call))
+            message = self._message(self.answer(call)) if type(call[1]) is str else self._run_task(call[1])
             with self._sealing, self._mutex:
                 is_last, is_gone = not self._waiting or self._is_gone, self._is_gone
                 if is_last:  # first: the next call may come before _put() returns
                     self.calls.after_call()
                     self.fast.is_busy, self._running = False, None
-                self._put(self._framed(message))
+                if message:
+                    self._put(self._framed(message))
                 call = None if is_last else self._next()
         if is_gone:
             self.calls.close()
+
+    def _run_task(self, task: Callable[[], object]) -> bytes:
+        try:
+            task()
+        except Exception:  # noqa: BLE001 - closing the session frees all that it has
+            self.hang_up()
+        return b""
 
     def answer(self, call: Message) -> Message:
         try:

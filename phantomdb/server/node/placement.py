@@ -24,7 +24,7 @@ class Placement:
     """Decides whether this node may serve one connection. `ended` is called when the connection's term is over, unless
     that was a follower's and `stays` says that the session goes on here in the next."""
 
-    def __init__(self, host: DatabaseHost | None, ended: Callable[[], object], stays: Callable[[], bool]) -> None:
+    def __init__(self, host: DatabaseHost | None, ended: Callable[[], object], stays: Callable[[Term], bool]) -> None:
         self._host, self._ended, self._stays = host, ended, stays
         self._reads_anywhere, self._max_staleness_s = False, 0.0
         self._unreachable: list[str] | None = None
@@ -90,7 +90,7 @@ class Placement:
 
     def _note_end_of(self, term: Term) -> bool:
         """Returns whether the session goes on."""
-        if not (term.is_remote and self._stays()):
+        if not (term.is_remote and self._stays(term)):
             self._has_ended = True
             self._ended()
         return not self._has_ended

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.query.sessions.settings import SettingsSnapshot
-    from phantomdb.core.storage.term import Term
+    from phantomdb.server.cluster.request_term import Effects
 
 WINDOW_MAX = 100  # unanswered calls that a client may have to repeat
 ANSWER_BYTES_MAX = 1 << 16  # a longer one is not kept
@@ -102,11 +102,12 @@ class Receipts:
             number: answer if answer is None else tuple(answer)
             for number, _, answer in map(unpacked, filter(None, rows))
         }
-        self.term: Term | None = None  # in which the session's calls may commit
+        self.effects: Effects | None = None  # of the running call in a cluster, where it may commit only in its term
         self._number = 0  # of the call that runs
         self._pending: KeyTransaction | TransactionCore | None = None
         self._is_split = False  # the call has made several transactions
         self._conflict: RetryableConflict | None = None  # nothing of the call is committed: it may run again
+        self._has_failed = False  # the deferred commit, for another reason than a conflict
         self._own_rows: set[bytes] = set()  # that the attempt has put in fixed places; their times tell them apart
 
     @property
@@ -178,6 +179,9 @@ class Receipts:
                     limit.left()
             finally:
                 session.commits, session.is_repeated, thread.check = None, False, check
+                if self._has_failed:  # the session has taken its deferred commit for done
+                    self._has_failed = False
+                    session.settings.restore(settings)
 
     def _undo(
         self, drop_attempt: Callable[[], None], settings: SettingsSnapshot, conflict: RetryableConflict
@@ -217,6 +221,7 @@ class Receipts:
             self._conflict = conflict
             raise
         except BaseException:
+            self._has_failed = True
             transaction.rollback()
             raise
 
@@ -224,8 +229,8 @@ class Receipts:
         """Adds the receipt to a transaction, whose commit then fails if another copy of the call may commit."""
         core = core_of(transaction)
         store, number, bytes_max = self._store, self._number, self._answer_bytes_max
-        if self.term is not None and self.term.is_over:  # the transaction may have begun in the next
-            raise NotLeader
+        if self.effects is not None:  # the transaction may have begun in the next term
+            self.effects.take(core, is_all=False)
         if not self._has_connection:
             self._own_rows.update([store.put(core, key, number, answer, bytes_max) for key in self._claim_places(core)])
             return

@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, SnapshotTooOld, TransactionClosed
 from phantomdb.core.roles import CLAIMS
+from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.answers import Answer, Done, State
-from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.protocol.errors import Overloaded, TransactionLost, Unauthorized
 from phantomdb.server.node.files import FileCalls
 
 if TYPE_CHECKING:
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 
 COLLECTIONS_MAX = 1000  # cached by one connection
 MOVED_SNAPSHOT_MS = 2000  # the greatest age; an older snapshot might show what its reader may no longer see
+_BESIDE_TRANSACTIONS = frozenset(("rollback", "next", "forget", "download", "drop_file", "cluster"))
 # Plain numbers, because operators of enums are slow.
 _IN_TRANSACTION, _FAILED, _HOLDS_STATE = State.IN_TRANSACTION.value, State.FAILED.value, State.HOLDS_STATE.value
 _HOLDS_AFTER_END, _HOLDS_AFTER_COMMIT = State.HOLDS_AFTER_END.value, State.HOLDS_AFTER_COMMIT.value
@@ -43,6 +45,7 @@ class SessionCalls(FileCalls):
         self.sql: Any = None
         self._version = 1  # of the protocol, as hello has agreed
         self.transaction: Transaction | None = None
+        self._lost: Transaction | None = None  # the last one that lose_transaction() has ended
         self.collections: Bounded[str, Any] = Bounded(COLLECTIONS_MAX)  # for use outside transactions
         self._interruption = Cancellation()  # of the call that runs
         self.generation_checked = 0  # of the keys, at the last check of its key
@@ -91,6 +94,26 @@ class SessionCalls(FileCalls):
     @property
     def in_transaction(self) -> bool:
         return self.transaction is not None or (self._session is not None and self._session.in_transaction)
+
+    def lose_transaction(self) -> None:
+        """Rolls back the open transaction, if any, since its term is over. It stays open until the client ends it."""
+        if self.transaction is not None and self.transaction is not self._lost:
+            self._lost = self.transaction
+            self.transaction.rollback()
+        self.session.transaction_state.lose()
+
+    @property
+    def has_lost_transaction(self) -> bool:
+        if self.transaction is not None:
+            return self.transaction is self._lost
+        return self._session is not None and self._session.transaction_state.is_lost
+
+    def refuse_in_lost_transaction(self, name: str) -> None:
+        """Raises TransactionLost if the call belongs to the transaction of "begin". One of SQL refuses by itself."""
+        if self.transaction is not None and name not in _BESIDE_TRANSACTIONS:
+            if name == "commit":
+                self.call_rollback()
+            raise TransactionLost(LOST)
 
     def may_hold_locks(self) -> bool:
         return self.in_transaction or (self._session is not None and self._session.holds_state)

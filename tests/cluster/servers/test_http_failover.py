@@ -13,7 +13,7 @@ from typing import Any
 import httpx
 import pytest
 from websockets.exceptions import ConnectionClosed
-from websockets.sync.client import connect
+from websockets.sync.client import ClientConnection, connect
 from websockets.typing import Subprotocol
 
 import phantomdb
@@ -119,42 +119,53 @@ def test_a_leader_that_was_silent_does_not_answer_a_known_query_from_its_old_row
 
 
 def test_a_request_that_may_have_committed_is_not_repeated(cluster: Cluster) -> None:
+    token = cluster.client.post(f"{cluster.servers[2].http}/transactions", json={}).json()["transaction"]
     with ThreadPoolExecutor() as threads:
-        answer = threads.submit(cluster.sql, 3, "SELECT pg_advisory_lock(1); SELECT pg_sleep(600)")
+        text = "SELECT pg_advisory_lock(1); SELECT pg_sleep(600)"
+        answer = threads.submit(cluster.sql, 3, text, **{"phantom-transaction": token})
         eventually(lambda: cluster.sql(1, "SELECT pg_try_advisory_xact_lock(1)").json()["rows"] == [[False]])
         cluster.sql(1, "INSERT INTO note VALUES ('as if by that request')")
         with cluster.change("silence"):
             assert (answer.result().status_code, answer.result().json()["error"]["code"]) == (504, "commit_unknown")
 
 
-def test_a_graphql_query_that_may_have_written_is_not_repeated(cluster: Cluster) -> None:
-    view = """CREATE FUNCTION visit() RETURNS integer LANGUAGE plpgsql AS $$ BEGIN INSERT INTO note VALUES ('visit');
-        PERFORM pg_advisory_xact_lock(3), pg_sleep(600); RETURN 1; END $$; CREATE VIEW page AS SELECT visit()"""
-    assert cluster.sql(1, view).status_code == 200
+@pytest.mark.parametrize("number", [1, 3])
+def test_a_request_that_has_committed_ends_with_the_term(cluster: Cluster, number: int) -> None:
     with ThreadPoolExecutor() as threads:
-        url = f"{cluster.servers[2].http}/graphql"
-        answer = threads.submit(cluster.client.get, url, params={"query": "{ page { visit } }"})
-        eventually(lambda: cluster.sql(1, "SELECT pg_try_advisory_xact_lock(3)").json()["rows"] == [[False]])
-        cluster.sql(1, "INSERT INTO note VALUES ('as if by that request')")
-        with cluster.change("silence"):
-            assert "commit_unknown" in answer.result().text
-            assert cluster.sql(3, "DROP VIEW page").status_code == 200
-
-
-def test_a_running_request_ends_with_the_term(cluster: Cluster) -> None:
-    with ThreadPoolExecutor() as threads:
-        answer = threads.submit(cluster.sql, 1, "SELECT pg_advisory_lock(2); SELECT pg_sleep(600)")
-        eventually(lambda: cluster.sql(1, "SELECT pg_try_advisory_xact_lock(2)").json()["rows"] == [[False]])
+        text = "INSERT INTO note VALUES ('once'); COMMIT; BEGIN; SELECT pg_advisory_xact_lock(2), pg_sleep(600)"
+        answer = threads.submit(cluster.sql, number, text)
+        eventually(lambda: cluster.sql(1, "SELECT 1 FROM pg_locks WHERE locktype = 'advisory'").json()["rows"])
         cluster.lead(2)
-        assert (answer.result().status_code, answer.result().json()["error"]["code"]) == (503, "not_leader")
+        assert (answer.result().status_code, answer.result().json()["error"]["code"]) == (504, "commit_unknown")
+    assert cluster.sql(3, "SELECT * FROM note").json()["rows"] == [["once"]]
 
 
-def test_a_forwarded_request_that_has_done_nothing_goes_on_at_the_next_leader(cluster: Cluster) -> None:
-    cluster.sql(1, "CREATE SEQUENCE tries")
+@pytest.mark.parametrize("how", ["transfer", "silence"])
+def test_an_export_and_the_pages_of_a_result_outlive_the_leader(cluster: Cluster, how: str) -> None:
+    url = cluster.servers[2].http
+    cluster.sql(1, "INSERT INTO note SELECT n::text FROM generate_series(1, 2000) n")
+    page = cluster.client.post(f"{url}/sql", json={"sql": "SELECT * FROM note", "limit": 700}).json()
+    export = {"sql": "SELECT repeat('x', 20000) FROM note"}  # more than the sockets hold
+    with cluster.client.stream("POST", f"{url}/sql", json=export, headers={"accept": "application/x-ndjson"}) as file:
+        lines = file.iter_lines()
+        assert next(lines)
+        with cluster.change(how):
+            eventually(lambda: cluster.sql(3, "DELETE FROM note").status_code == 200)
+            assert sum(1 for _ in lines) == 1999
+            rows = page["rows"]
+            while page["next"]:
+                page = cluster.client.get(url + page["next"]).json()
+                rows += page["rows"]
+    assert len(rows) == 2000
+
+
+@pytest.mark.parametrize("number", [1, 3])
+def test_a_request_that_has_done_nothing_runs_again_in_the_next_term(cluster: Cluster, number: int) -> None:
+    cluster.sql(1, "DROP SEQUENCE IF EXISTS tries; CREATE SEQUENCE tries")
     with ThreadPoolExecutor() as threads:
         answer = threads.submit(
             cluster.sql,
-            3,
+            number,
             "INSERT INTO note VALUES ('once');SELECT pg_sleep(CASE nextval('tries') WHEN 1 THEN 600 ELSE 0 END)",
         )
         eventually(lambda: cluster.sql(1, "SELECT is_called FROM tries").json()["rows"] == [[True]])
@@ -174,20 +185,39 @@ def test_a_transaction_is_gone_when_its_leader_returns(cluster: Cluster, isolati
     assert cluster.sql(3, "SELECT * FROM note").json()["rows"] == []
 
 
-@pytest.mark.parametrize(("number", "how"), [(1, "transfer"), (3, "transfer"), (3, "silence")])
-def test_a_leader_change_closes_websockets_and_event_streams(cluster: Cluster, number: int, how: str) -> None:
-    url, query = f"{cluster.servers[number - 1].http}/graphql", {"query": "subscription { item { id } }"}
+@contextmanager
+def subscribed(server: Server) -> Iterator[tuple[ClientConnection, Iterator[str]]]:
+    """A WebSocket and the lines of an event stream, which have had their first results."""
+    url, query = f"{server.http}/graphql", {"query": "subscription { note { text } }"}
     with (
         connect(url.replace("http", "ws"), subprotocols=[Subprotocol("graphql-transport-ws")], proxy=None) as socket,
-        cluster.client.stream("POST", url, json=query, headers={"accept": "text/event-stream"}) as stream,
+        httpx.stream("POST", url, json=query, headers={"accept": "text/event-stream"}, timeout=PATIENCE_S) as stream,
     ):
         socket.send('{"type": "connection_init"}')
         socket.send(json.dumps({"id": "1", "type": "subscribe", "payload": query}))
         assert [json.loads(socket.recv(PATIENCE_S))["type"] for _ in range(2)] == ["connection_ack", "next"]
         lines = stream.iter_lines()
         assert "event: next" in lines
-        with cluster.change(how):
-            with pytest.raises(ConnectionClosed) as closed:
-                socket.recv(PATIENCE_S)
-            assert closed.value.rcvd is not None and closed.value.rcvd.code == 1012
-            assert "event: complete" not in list(lines)
+        yield socket, lines
+
+
+def assert_sent_away(socket: ClientConnection, lines: Iterator[str]) -> None:
+    with pytest.raises(ConnectionClosed) as closed:
+        socket.recv(PATIENCE_S)
+    assert closed.value.rcvd is not None and closed.value.rcvd.code == 1012
+    assert "event: complete" not in list(lines)
+
+
+def test_a_leader_that_steps_down_closes_its_websockets_and_event_streams(cluster: Cluster) -> None:
+    with subscribed(cluster.servers[0]) as (socket, lines), cluster.change("transfer"):
+        assert_sent_away(socket, lines)
+
+
+@pytest.mark.parametrize("how", ["transfer", "silence"])
+def test_the_websockets_and_event_streams_of_a_follower_outlive_the_leader(cluster: Cluster, how: str) -> None:
+    with subscribed(cluster.servers[2]) as (socket, lines), cluster.change(how):
+        eventually(lambda: cluster.sql(2, "INSERT INTO note VALUES ('later')").status_code == 200)
+        assert "later" in socket.recv(PATIENCE_S)
+        assert any("later" in line for line in lines)
+        socket.send(json.dumps({"id": "2", "type": "subscribe", "payload": {"query": "{ item { id } }"}}))
+        assert json.loads(socket.recv(PATIENCE_S)) == {"id": "2", "type": "next", "payload": {"data": {"item": []}}}

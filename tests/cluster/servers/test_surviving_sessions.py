@@ -10,8 +10,9 @@ import psycopg
 import pytest
 
 from phantomdb.core.activity.backends import Backends
+from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
 from phantomdb.core.tables.temporary import left_ids
-from phantomdb.protocol.errors import ConnectionLost
+from phantomdb.protocol.errors import ConnectionLost, TransactionLost
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.cluster import temporary
 from phantomdb.server.cluster.temporary import TemporaryTables
@@ -76,6 +77,59 @@ def test_a_transaction_fails_with_40001_and_its_session_goes_on(cluster: Cluster
             client.execute("ROLLBACK")
         assert client.execute("SHOW application_name").fetchone() == ("kept",)
         assert client.execute("SELECT sum(money) FROM account").fetchone() == (100 * ACCOUNTS,)
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
+def test_connect_loses_only_its_transactions(cluster: Cluster, connect: Connect, isolation: Isolation) -> None:
+    change = "UPDATE account SET money = money + ? WHERE id = ?"
+    with cluster.connect(3) as db, ExitStack() as stack:
+        block, joined = (stack.enter_context(db.session()) for _ in range(2))
+        for session in (block, joined):
+            session.sql(MINE)
+        pid = "SELECT pg_backend_pid()"
+        pids = [session.sql(pid).fetchone() for session in (block, joined)]
+        block.sql(f"BEGIN ISOLATION LEVEL {'repeatable read' if isolation == 'snapshot' else isolation}")
+        transactions = [joined.transaction(isolation=isolation), db.transaction(isolation=isolation)]
+        for number, owner in [*enumerate((block, *transactions), 1)] * 3:  # the last run is inline
+            owner.sql(change, [1, number])
+        for owner in (block, transactions[0]):
+            owner.sql("INSERT INTO mine VALUES (-1); SELECT pg_advisory_xact_lock_shared(9)")
+        lead(cluster, 2)
+        connect().execute("UPDATE account SET money = money")  # the idle ones hold no row
+        for owner in (block, *transactions):
+            for _ in range(3):
+                with pytest.raises(TransactionLost):
+                    owner.sql(change, [1, 1])
+            with pytest.raises(TransactionLost):
+                block.sql("COMMIT") if owner is block else owner.commit()
+        assert [session.sql(pid).fetchone() for session in (block, joined)] == pids
+        for session in (block, joined):
+            assert session.sql("SELECT * FROM mine").fetchall() == [(1,)]
+    assert cluster.totals() == (ACCOUNTS, 100 * ACCOUNTS)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "BEGIN; UPDATE account SET money = 0; SELECT pg_sleep(600)",
+        "SET application_name = 'undone'; UPDATE account SET money = 0; SELECT pg_advisory_xact_lock(8)",
+    ],
+)
+def test_a_running_call_of_connect_fails_and_its_session_goes_on(cluster: Cluster, connect: Connect, text: str) -> None:
+    watcher = connect()
+    waits = "SELECT 1 FROM pg_stat_activity WHERE query ~ 'pg_(sleep|advisory)' AND state = 'active' AND pid <> %s"
+    with cluster.connect(3) as db, ThreadPoolExecutor(1) as thread:  # which has the session
+        thread.submit(db.sql, MINE).result()
+        with cluster.nodes[3].host.database.transaction() as holder:
+            holder.sql("SELECT pg_advisory_xact_lock(8)")
+            running = thread.submit(db.sql, text)
+            eventually(lambda: watcher.execute(waits, [watcher.info.backend_pid]).fetchall())
+            lead(cluster, 2)
+            assert isinstance(running.exception(120), TransactionLost)
+            holder.rollback()
+        left = thread.submit(db.sql, "ROLLBACK; SELECT n, current_setting('application_name') FROM mine")
+        assert left.result().fetchall() == [(1, "")]
+    assert cluster.totals() == (ACCOUNTS, 100 * ACCOUNTS)
 
 
 def test_a_session_with_an_advisory_lock_ends(cluster: Cluster, connect: Connect) -> None:
