@@ -106,6 +106,6 @@ class Handover:
                 found |= {(node, one) for one in await answer}
             except NoAnswer:  # it is busy, perhaps with a transaction
                 found.add((node, UNNAMED))
-            except PhantomError:  # it runs no statements until `cluster finalize`
+            except PhantomError:  # it is gone, or takes no requests
                 pass
         return found

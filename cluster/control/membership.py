@@ -13,7 +13,7 @@ from functools import partial
 from phantomdb.cluster.groups.view import sharing
 from phantomdb.cluster.identity import Location
 from phantomdb.cluster.leader import ChangeRefused, Leader
-from phantomdb.cluster.members import FORMAT_OF_DEMOTION
+from phantomdb.cluster.members import FORMAT_OF_DEMOTION, FORMAT_OF_GROUPS
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.transactions.tasks import Tasks
@@ -37,11 +37,14 @@ class Membership:
         self._root, self._raft, self._tasks, self._locations = node.root, node.raft, tasks, locations
 
     def tend(self) -> None:
-        """Remove a node that was replaced, or change who votes."""
+        """Leave the format of 0.1.0, in which only the leader runs statements; remove a node that was replaced; or
+        change who votes."""
         raft, members, now = self._raft, self._raft.members, self._tasks.now()
         if not raft.leading or members.outgoing:
             return
-        if lost := _replaced(self._locations, raft.leading, now):
+        if members.format < FORMAT_OF_GROUPS:
+            self._begin(lambda raft, now: raft.change(members.voters, members.learners, now, FORMAT_OF_GROUPS))
+        elif lost := _replaced(self._locations, raft.leading, now):
             self._begin(partial(remove, lost, self._zones()))
         elif members.learners or len(members.voters) > VOTERS_MAX:
             voters, learners = _chosen(raft, raft.leading, members.voters, members.learners, self._zones(), now)

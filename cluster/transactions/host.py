@@ -29,7 +29,7 @@ class AgentHost:
         return self._groups.folders.made[group].hash_slot_count
 
     def has_requests(self) -> bool:
-        """Return whether nodes send requests. A cluster that began with 0.1.0 waits for `cluster finalize`."""
+        """Return whether nodes send requests. They do not in the format of 0.1.0, which a leader soon leaves."""
         return self._node.raft.members.format >= FORMAT_OF_GROUPS
 
     def send(self, node: int, frame: bytes) -> bool:

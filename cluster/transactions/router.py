@@ -43,8 +43,8 @@ class ClusterRouter:
         self._attaching = threading.Lock()
 
     def attach(self, root: LocalStore) -> bool:
-        """Make this the router of the root's store, unless the cluster waits for `cluster finalize`. Return whether the
-        store has a router now. Calling it again is harmless."""
+        """Make this the router of the root's store, unless the nodes send no requests yet. Return whether the store
+        has a router now. Calling it again is harmless."""
         if root.engine.routing is None and self._transactions.agent.host.has_requests():
             with self._attaching:
                 if root.engine.routing is None:

@@ -7,14 +7,12 @@ A transaction holds its writes in memory, so it has a limit. A session without a
 empty table: rows and index entries are written as finished tables of the store, bypassing log and memtable, and appear
 all at once (storage/ingest.py). At that moment, while commits wait, the load checks that the table and the parents of
 its foreign keys have not changed since it began; otherwise it inserts the rows instead. A cluster node shares its log
-with the others and cannot ingest tables, so there a load is one large transaction; or several, until the cluster's
-upgrade is finalized.
+with the others and cannot ingest tables, so there a load is one large transaction.
 """
 
 from __future__ import annotations
 
 import contextlib
-import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import chain, compress
@@ -184,24 +182,19 @@ def _load_alone(
 ) -> int:
     """Loads outside of a transaction, in the way that suits the number of rows and the store."""
     pending, few, count, size = _stoppable(batches), [], 0, 0
-    # In a cluster, only the number of rows decides whether a load is one transaction.
-    most_bytes = FEW_BYTES if session.engine.store.replica is None else math.inf
-    while count <= FEW_ROWS and size <= most_bytes and (batch := next(pending, None)) is not None:
+    while count <= FEW_ROWS and size <= FEW_BYTES and (batch := next(pending, None)) is not None:
         few.append(batch)
         count, size = count + batch.row_count, size + batch.memory_bytes
-    if count <= FEW_ROWS and size <= most_bytes:
+    if count <= FEW_ROWS and size <= FEW_BYTES:
         return _commit_insert(session, number, columns, few)
     whole, store = Rereading(chain(few, pending), lambda: _stoppable(batches)), session.engine.store
-    if is_free and store.engine.routing is None and not store.is_attached:
+    if is_free and store.replica is None and store.engine.routing is None and not store.is_attached:
         with _transaction(session):
-            may_ingest = session.run_statement(lambda rows: _may_ingest(rows.unguarded, number), writes=False)
-            if may_ingest and store.replica is None:  # a node's tables come only from the shared log
+            if session.run_statement(lambda rows: _may_ingest(rows.unguarded, number), writes=False):
                 with contextlib.suppress(RetryableConflict):  # it has left nothing, and an insert can wait
                     return session.run_statement(
                         lambda rows: _Ingest(session, rows.unguarded, number, columns).run(whole), target=number
                     )
-        if may_ingest and store.replica is not None:
-            return _load_in_parts(session, number, columns, whole)
     return _commit_insert(session, number, columns, whole)
 
 
@@ -375,38 +368,6 @@ def _insert_values(writer: TableWriter, columns: Sequence[Column], batch: Batch)
         for at.row, row in enumerate(writer.expecting(_with_defaults(writer.layout, columns, lists, batch.row_count))):
             count += writer.insert(row) is not None
     return count
-
-
-def _load_in_parts(session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
-    """Loads an empty table of a cluster in a series of transactions, so others see the first rows before the last. If
-    one fails, the table is emptied again, unless others have added rows."""
-    loaded, size = 0, BATCH_ROWS
-    try:
-        for batch in batches:
-            start = 0
-            while start < batch.row_count:
-                part = batch.part(start, size)
-                try:
-                    with _transaction(session):
-                        _run_insert(session, number, columns, [part])
-                except LimitExceeded:
-                    if size == 1:
-                        raise
-                    size = (size + 3) // 4
-                    continue
-                start += part.row_count
-                loaded += part.row_count
-    except BaseException:
-        with contextlib.suppress(PhantomError), _transaction(session):  # the first error counts
-            session.run_statement(lambda rows: _take_back(rows.unguarded, number, loaded), target=number)
-        raise
-    return loaded
-
-
-def _take_back(rows: RowTransaction, number: int, count: int) -> None:
-    layout = rows.layout(number)
-    if sum(1 for _ in rows.space.scan(*layout.range())) == count:
-        rows.clear(layout)
 
 
 def _with_defaults(

@@ -27,7 +27,7 @@ from phantomdb.core._ext.sharding.local_statements import LocalStatements
 from phantomdb.core._ext.sharding.placer import Placer, SmallStatement
 from phantomdb.core._ext.sharding.state import leads, note_conflict, set_routing
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.core.errors import GroupUnavailable, InvalidArgument, RetryableConflict
+from phantomdb.core.errors import GroupUnavailable, RetryableConflict
 from phantomdb.core.storage.locks.modes import Mode, definition_of
 from phantomdb.core.storage.sharding.commits import Coordinated, Division, blind_work
 from phantomdb.core.storage.sharding.fetching import Fetching, Range
@@ -157,10 +157,7 @@ class Routing:
                 return False
             return any(self.router.read([(group, encode_request(Read.HOLDS, hash_slots, 0, number, batch))]))
 
-        try:
-            return core.routed is not None and again(ask)
-        except InvalidArgument:  # a leader of an older version
-            return False
+        return core.routed is not None and again(ask)
 
     # ---------------------------------------------------------------- locking
 

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors import CommitUnknown, CorruptionError, NotLeader, PhantomError
+from phantomdb.core.errors import CorruptionError, NotLeader, PhantomError
 from phantomdb.core.roles import Role
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.frontends.document.errors import DocumentTooLarge
@@ -71,7 +71,6 @@ class DocumentConnection:
         self.is_open = True
         self._login, self._node, self._received = login, node, bytearray()
         self._context: Context | None = None  # None until the login
-        self._credentials: Request | None = None  # the login, for the leader if commands are forwarded
         self._running = Cancellation()  # cancels the running command
         self._awaited = self._running  # ... if its client waits for the answer
         self._has_client = True
@@ -151,7 +150,7 @@ class DocumentConnection:
             if (reply := self._at_documents(request, command)) is None:
                 reply = self._node.admit(
                     "other" if is_statement and command.name not in _COMMANDS else command.name,
-                    partial(self._here_or_at_leader, request, command, document),
+                    partial(self.answer_here, request, command, document),
                     self._running,
                     is_statement=is_statement,
                 )
@@ -181,15 +180,8 @@ class DocumentConnection:
             shared.count(*_operations_of(command))
         return reply
 
-    def _here_or_at_leader(self, request: Request, command: Command, document: Document) -> bytes:
-        try:
-            return answer(request, self._run(request, command, document))
-        except (NotLeader, CommitUnknown):
-            may_repeat = not command.has_begun or command.number is not None
-            reply = self._node.forward(request, self._credentials, self._running) if may_repeat else None
-            if reply is None:
-                raise
-            return reply
+    def answer_here(self, request: Request, command: Command, document: Document) -> bytes:
+        return answer(request, self._run(request, command, document))
 
     def _run(self, request: Request, command: Command, document: Document) -> Document:
         match command.name:
@@ -198,7 +190,7 @@ class DocumentConnection:
             case "buildInfo" | "buildinfo":
                 return server.build_info()
             case "saslStart":
-                return self._authenticate(request, command)
+                return self._authenticate(command)
             case "refreshSessions" | "logout":
                 return {"ok": 1.0}
         context = self._context or self._enter(None)
@@ -274,7 +266,7 @@ class DocumentConnection:
 
     # ---------------------------------------------------------------- login
 
-    def _authenticate(self, request: Request, command: Command) -> Document:
+    def _authenticate(self, command: Command) -> Document:
         """Logs in with the mechanism PLAIN, where the password is a key of the server. May raise
         AuthenticationFailed."""
         if command.take("mechanism") != "PLAIN":
@@ -286,7 +278,6 @@ class DocumentConnection:
             if error.retry:  # the key may be right
                 raise
             raise AuthenticationFailed(str(error)) from None
-        self._credentials = request
         return {"conversationId": 1, "done": True, "payload": b"", "ok": 1.0}
 
     def _enter(self, key: str | None) -> Context:

@@ -38,10 +38,6 @@ class Node(Protocol):
         """Returns once this node has all acknowledged commits. Raises NotLeader if another node must answer. A leader
         that hands over lets only the commands of open transactions go on."""
 
-    def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
-        """The leader's answer to a request; None: it cannot be asked from here. Raises CommitUnknown if the leader did
-        not answer."""
-
     def node_for(self, command: Command) -> int:
         """The other node that leads the sharded documents of a write; 0: the command is to run here."""
 

@@ -279,10 +279,6 @@ class DatabaseHost(ServedDatabase):
         """The error with the leader's address, for a client that tried to write on a follower."""
         return error if self.member is None or error.leader else self.member.elsewhere()
 
-    def near_leader(self) -> str | None:
-        """The leader's address for clients, if it is another node on this machine and traffic is unencrypted."""
-        return None if self.member is None else self.member.near_leader()
-
     def is_node(self, what: str, arguments: tuple[Any, ...]) -> bool:
         """Whether this is one of the questions that nodes ask each other, from a node of this cluster. A server that
         stands alone knows no cluster, and believes a node that has one of its keys."""

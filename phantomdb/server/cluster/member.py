@@ -31,8 +31,9 @@ from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.identity import UPGRADE_ADVICE, Identity, packed
 from phantomdb.cluster.key_renewal import KeyRenewal
 from phantomdb.cluster.keys import KeySet
-from phantomdb.cluster.locks.granting import LockServer
 from phantomdb.cluster.locks.remote import LockClient
+from phantomdb.cluster.locks.sessions import Sessions
+from phantomdb.cluster.locks.strong import WeakLockCollector
 from phantomdb.cluster.node import ELECTION_TIMEOUT_S, Node
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible, Settings
@@ -142,7 +143,7 @@ class Member:
         self._has_lost_follower = False
         self.transactions.serve_blocking(QUESTION, self._answer_by_detour)
         serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
-        LockServer(self.transactions, self._note_lost_follower)
+        WeakLockCollector(self.transactions, Sessions(self.transactions, self._note_lost_follower))
         ClusterActivity(self.transactions, lambda: served.database.queries)
         self.comparison = Comparison(served, identity, self.node, self.gossip, self.server)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
@@ -300,7 +301,7 @@ class Member:
 
     @property
     def runs_anywhere(self) -> bool:
-        """Whether followers can run statements; otherwise the cluster waits for `cluster finalize`."""
+        """Whether followers can run statements. They cannot while a leader of 0.3.0 keeps the format of 0.1.0."""
         return self.router.attach(self.node.log.store)
 
     @property
@@ -390,11 +391,6 @@ class Member:
         """The leader's URL, which may be this node's. None: no leader is known."""
         leader = self.identity.locations.get(self.node.raft.leader)
         return None if leader is None else leader.http
-
-    def near_leader(self) -> str | None:
-        """host:port for clients, when another node leads and nothing is encrypted between them."""
-        leader = self.identity.locations.get(self.node.raft.leader)
-        return leader.client if leader and leader.replica != self.replica and self.identity.keys is None else None
 
     def elsewhere(self, reason: str = "") -> NotLeader:
         """The error that sends a client to the leader, or to any other node."""
@@ -642,8 +638,6 @@ class Member:
         moves.run_command(self.groups, name, *arguments)
 
     def _restore(self, path: str) -> None:
-        if not self.runs_anywhere:
-            self._lead()
         self.require()
         self._restoring.restore(self._served.database, path, self._restrict_all_folders)
 

@@ -57,14 +57,16 @@ def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -
     eventually(three.leaders_are_as_mapped)
 
 
-def test_sharding_waits_for_finalize(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_leader_leaves_the_first_format_so_that_followers_run_statements(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(members, "FORMAT", 1)
     monkeypatch.setattr(members, "OLDEST_PEER_FORMAT", 1)
     first = Nearby(tmp_path / "1")
     second = Nearby(tmp_path / "2", first.address)
     try:
-        with pytest.raises(InvalidArgument, match="cluster finalize"):
-            ask(nodes_at(first.address), "spread", None)
+        eventually(lambda: second.host.member.runs_anywhere)
+        assert status(first)["format"] == members.FORMAT_OF_GROUPS
     finally:
         second.close()
         first.close()

@@ -17,7 +17,6 @@ import pytest
 import phantomdb
 from phantomdb.client.cluster import compared, compared_groups
 from phantomdb.cluster import members
-from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.listening import reserve
 from tests.support.cluster.isolation_checker import Workload
@@ -114,8 +113,7 @@ def test_an_upgraded_cluster_shards_tables_after_finalize(tmp_path: Path, stack:
     stack.callback(workload.close)
     workload.goes_on()
     upgrade_all(servers)
-    with pytest.raises(InvalidArgument, match="cluster finalize"):
-        ask(nodes_at(url), "spread", None)
+    eventually(lambda: status(servers[1])["format"] == members.FORMAT_OF_GROUPS)
     eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
     workload.goes_on()
     spread(servers[1])

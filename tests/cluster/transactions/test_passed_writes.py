@@ -29,7 +29,7 @@ from phantomdb.server import keys
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node import loop
 from phantomdb.server.node.mongo.shadow import WireShadow
-from phantomdb.server.node.mongo.shadow_connection import _ShadowNode
+from phantomdb.server.node.mongo.shadow_connection import ShadowConnection
 from phantomdb.server.node.shadows import frames, links
 from tests.support.cluster.lock_clients import lead_root
 from tests.support.cluster.servers import Nearby, eventually, spread
@@ -195,7 +195,7 @@ def test_it_runs_at_home_if_the_other_node_does_not_take_it(
     elif why == "is stopping":
         monkeypatch.setattr(Member, "takes_sessions", property(lambda member: member is nodes[0].host.member))
     else:
-        monkeypatch.setattr(_ShadowNode, "require", refuse)
+        monkeypatch.setattr(ShadowConnection, "_require_leader", refuse)
     assert client.main.event.find_one_and_update(tenant | {"_id": 1}, ADD, return_document=True)["n"] == 1
     assert answers == [frames.DECLINED] * (why != "is older")
 

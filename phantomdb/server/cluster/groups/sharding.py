@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from phantomdb.cluster.groups import balancer, placement
 from phantomdb.cluster.groups.map import GroupMap, Phase
-from phantomdb.cluster.members import FORMAT_OF_GROUPS, node_of
+from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 
 if TYPE_CHECKING:
@@ -75,11 +75,6 @@ class Sharding:
         members = node.raft.members
         if type(copies) is not int or copies not in placement.COPIES:
             raise InvalidArgument(f"a group has 3 or 5 replicas, not {copies!r}")
-        if members.format < FORMAT_OF_GROUPS:
-            raise InvalidArgument(
-                "the cluster still uses the format of an older version: upgrade all nodes, then run "
-                "phantomdb cluster finalize"
-            )
         if len(members.all) < copies:
             raise InvalidArgument(
                 f"{copies} replicas take {copies} nodes, and this cluster has {len(members.all)}: let more join first"

@@ -23,7 +23,6 @@ from phantomdb.protocol.values import packed
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.node.mongo.home import Home
-from phantomdb.server.node.mongo.relay import WireRelay
 from phantomdb.server.node.receipt_store import SESSION_BYTES, ReceiptStore
 from phantomdb.server.node.receipts import Receipts, ShardKey, Superseded
 
@@ -40,12 +39,10 @@ if TYPE_CHECKING:
 
 
 class WireNode:
-    """Belongs to one connection. Without `links` it passes no write on to a group's leader. What a client has sent
-    encrypted is not forwarded to the root's leader, since it would travel in clear."""
+    """Belongs to one connection. Without `links` it passes no write on to a group's leader."""
 
-    def __init__(self, server: ServerState, client: Client, links: Links | None = None, *, is_encrypted: bool) -> None:
-        self._server, self._client, self._is_encrypted = server, client, is_encrypted
-        self._relay = WireRelay()
+    def __init__(self, server: ServerState, client: Client, links: Links | None = None) -> None:
+        self._server, self._client = server, client
         self._home = None if links is None else Home(links, client)
 
     @property
@@ -74,13 +71,6 @@ class WireNode:
         if self._server.host is not None:
             self._server.host.require(reads_anywhere=reads_anywhere, in_transaction=in_transaction)
 
-    def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
-        member = self._member
-        if member is None or member.runs_anywhere or self._is_encrypted or (leader := member.near_leader()) is None:
-            return None
-        delivery, answer = self._relay.ask(leader, request, login, lambda: member.near_leader() == leader, running)
-        return None if delivery.must_run_again(is_idempotent=False) else answer  # only its driver can repeat it
-
     def node_for(self, command: Command) -> int:
         return 0 if self._home is None else self._home.node_for(command)
 
@@ -97,7 +87,6 @@ class WireNode:
             raise
 
     def close(self) -> None:
-        self._relay.close()
         if self._home is not None:
             self._home.close()
 

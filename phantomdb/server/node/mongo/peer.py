@@ -183,8 +183,7 @@ class WirePeer(Answering):
         from phantomdb.frontends.document.wire.connection import DocumentConnection
         from phantomdb.server.node.mongo.node import WireNode
 
-        is_encrypted = hasattr(self.connection, "cipher")
-        node = WireNode(self._server, self.client, self._links_for_writes, is_encrypted=is_encrypted)
+        node = WireNode(self._server, self.client, self._links_for_writes)
         conversation = DocumentConnection(node.log_in, node)
         self._end_input = conversation.end_input
         return conversation
