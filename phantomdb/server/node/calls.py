@@ -278,12 +278,15 @@ class Calls(SessionCalls):
 
     @property
     def _outlives_term(self) -> bool:
-        """Whether the connection has a transaction, or something that a new one would lack, and no advisory lock.
-        Others come again unnoticed, and so find another node if this one is cut off."""
-        session = self._session
-        if session is None or self.receipts is None or session.advisory_holder.holds_any or self._streams:
+        """Whether the connection stays at a follower whose term ends. One that would lose nothing comes again unnoticed
+        if it has a running call, in case this node is cut off, or if it belongs at the leader."""
+        if self.receipts is None or self.receipts.is_fenced_off:
             return False
-        return bool(self.in_transaction or self.state or self._results or self._files or self._snapshots)
+        if self.session.advisory_holder.holds_any or self._streams:
+            return False
+        if self.in_transaction or self.state or self._results or self._files or self._snapshots:
+            return True
+        return self._admitted is None and self.database.store.is_sharded
 
     def _goes_on(self, over: Term) -> bool:
         """Returns whether the session outlives a follower's term. Its transaction does not, and is rolled back at once,
@@ -300,7 +303,7 @@ class Calls(SessionCalls):
 
     def _is_loss_of_transaction(self, error: PhantomError) -> bool:
         """Whether the error comes from the end of a follower's term, and costs only the call's transaction. If the call
-        may have taken effect, the connection ends instead, and its receipt tells."""
+        may have taken effect, the session ends instead, and its receipt tells."""
         term, effects = self.placement.bound_term, self.receipts and self.receipts.effects
         if term is None or not term.is_remote or effects is None or self._is_fence_deferred:
             return False
@@ -311,7 +314,8 @@ class Calls(SessionCalls):
         if not is_by_term:
             return False
         if isinstance(error, CommitUnknown) or effects.are_any or not self._outlives_term:
-            self._end_with_term()
+            if not isinstance(error, NotLeader):  # which sends the client away itself
+                self._end_with_term()
             return False
         self.lose_transaction()
         return True

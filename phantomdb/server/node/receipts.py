@@ -103,6 +103,7 @@ class Receipts:
             for number, _, answer in map(unpacked, filter(None, rows))
         }
         self.effects: Effects | None = None  # of the running call in a cluster, where it may commit only in its term
+        self.is_fenced_off = False  # the session has another connection now
         self._number = 0  # of the call that runs
         self._pending: KeyTransaction | TransactionCore | None = None
         self._is_split = False  # the call has made several transactions
@@ -236,6 +237,7 @@ class Receipts:
             return
         if (key := self._fence_key) is not None:
             if store.get(key, core) not in (None, self._fence):  # an old one may have been swept
+                self.is_fenced_off = True
                 raise NotLeader("this session has gone on at another node")
             if getattr(transaction, "is_pessimistic", False):  # an intent on a read key only forbids deleting it
                 TransactionKeySpace(core, key[0]).cover(key[1:], key[1:] + b"\0", True)

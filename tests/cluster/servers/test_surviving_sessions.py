@@ -132,6 +132,13 @@ def test_a_running_call_of_connect_fails_and_its_session_goes_on(cluster: Cluste
     assert cluster.totals() == (ACCOUNTS, 100 * ACCOUNTS)
 
 
+def test_an_idle_session_of_connect_keeps_its_connection(cluster: Cluster, connect: Connect) -> None:
+    with cluster.connect(3) as db:
+        before = db.sql("CREATE SEQUENCE kept; SELECT pg_backend_pid(), nextval('kept')").fetchone()
+        lead(cluster, 2)
+        assert db.sql("SELECT pg_backend_pid(), currval('kept')").fetchone() == before
+
+
 def test_a_session_with_an_advisory_lock_ends(cluster: Cluster, connect: Connect) -> None:
     holder = connect()
     holder.execute("SELECT pg_advisory_lock(7)")
