@@ -12,8 +12,9 @@ from __future__ import annotations
 import logging
 import time
 from collections import Counter
+from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NotLeader, PhantomError
@@ -40,6 +41,52 @@ Result = tuple[bytes, bytes]  # of slice_digest()
 DAMAGED: Result = b"", b""
 
 
+class Verdict(NamedTuple):
+    """What the replicas that have answered say about a slice."""
+
+    usual: set[int]  # they have the most frequent digest
+    odd: set[int]
+    damaged: set[int]  # those of the odd ones that cannot read it
+
+
+class Pass:
+    """A leader's way through the slices. `pause_s` should pass before the next."""
+
+    def __init__(self) -> None:
+        self.position, self.pause_s = b"", PAUSE_S
+        self.suspects: set[int] = set()  # the replicas that were outvoted on this slice once
+
+    def compare(self, own: int, others: Iterable[int], digest_at: Callable[[int], Result]) -> Verdict | None:
+        """Compare the slice at `position`, and move on. Return None if it has to be compared once more, at a later
+        timestamp: a replica counts as odd only the second time."""
+        began = time.thread_time()
+        results = {own: digest_at(own)}
+        self.pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
+        for replica in others:
+            with suppress(PhantomError, OSError):  # it misses this slice
+                results[replica] = digest_at(replica)
+        usual, _ = next(iter(Counter(one for one in results.values() if one != DAMAGED).most_common()), (None, 0))
+        odd = {replica for replica, result in results.items() if result != usual}
+        if odd and odd != self.suspects:
+            self.suspects, self.pause_s = odd, PAUSE_S
+            return None
+        self.suspects, self.position = set(), b"" if usual is None else usual[1]
+        return Verdict(results.keys() - odd, odd, {replica for replica in odd if results[replica] == DAMAGED})
+
+
+def unless_damaged(node: int, digest: Callable[[], Result]) -> Result:
+    try:
+        return digest()
+    except (CorruptionError, FileMissing) as error:
+        log.error("cluster", extra={"facts": {"node": node, "cannot_read": error.path}})
+        return DAMAGED
+
+
+def log_undecided(nodes: Iterable[int], **facts: int) -> None:
+    said = "of different data, and none has a majority; see phantomdb cluster verify"
+    log.error("cluster", extra={"facts": {**facts, "nodes": sorted(nodes), "is": said}})
+
+
 class Comparison:
     """One thread calls turn(), `pause_s` after the previous one. The other nodes' questions come in any thread."""
 
@@ -51,9 +98,8 @@ class Comparison:
         self.pause_s = PAUSE_S
         self.compared_at: dict[int, float] = {}  # when each node last came through a whole pass
         self.rebuilds = 0
-        self._position = b""  # followers know it too, so that a successor goes on there
+        self._pass = Pass()  # followers know its position too, so that a successor goes on there
         self._equal: set[int] = set()  # the nodes that have agreed on every slice of this pass
-        self._suspects: set[int] = set()  # those that were outvoted on this slice once
         self._undecided: set[int] = set()  # those of a slice without a majority, until a clean pass
         self._offered: dict[int, tuple[int, int]] = {}  # by node: the entry for which offer() last committed
 
@@ -74,7 +120,7 @@ class Comparison:
         if self._node.raft.leading:
             self._compare()
         else:
-            self._equal, self._suspects, self._undecided = set(), set(), set()
+            self._equal, self._pass.suspects, self._undecided = set(), set(), set()
 
     # ---------------------------------------------------------------- the leader
 
@@ -88,28 +134,24 @@ class Comparison:
         point = sync_point_of(self._served.database.store, is_root=True)
         if not others or point is None or not point.timestamp:
             return
-        timestamp, start = point.timestamp, self._position
-        began = time.thread_time()
-        results = {own: self._digest(timestamp, start, SLICE_BYTES)}
-        self.pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
-        for replica, address in others.items():
-            with suppress(PhantomError, OSError):  # it misses this pass
-                results[replica] = tuple(self._ask(address, "compare", timestamp, start, SLICE_BYTES))
-        usual, count = next(iter(Counter(one for one in results.values() if one != DAMAGED).most_common()), (None, 0))
-        odd = {replica for replica, result in results.items() if result != usual}
-        if odd and odd != self._suspects:  # once more, at a later timestamp
-            self._suspects, self.pause_s = odd, PAUSE_S
-            return
-        self._suspects = set()
-        self._equal = ({*results} if not start else self._equal & {*results}) - odd
-        # One that cannot read its own files needs nobody to outvote it.
-        wrong = (
-            odd
-            if 2 * count > len(members.all)
-            else {replica for replica in odd if usual is not None and results[replica] == DAMAGED}
+        start = self._pass.position
+        asked = point.timestamp, start, SLICE_BYTES
+        verdict = self._pass.compare(
+            own,
+            others,
+            lambda one: self._digest(*asked) if one == own else tuple(self._ask(others[one], "compare", *asked)),
         )
+        self.pause_s = self._pass.pause_s
+        if verdict is None:
+            return
+        usual, odd, damaged = verdict
+        self._equal = self._equal & usual if start else usual
+        # One that cannot read its own files needs nobody to outvote it.
+        wrong = odd if 2 * len(usual) > len(members.all) else damaged if usual else set()
         if odd - wrong:
-            self._note_undecided({*results})
+            if not usual | odd <= self._undecided:
+                log_undecided(usual | odd)
+            self._undecided, self._equal = self._undecided | usual | odd, set()
         for replica in sorted(wrong, key=own.__eq__):
             log.error("cluster", extra={"facts": {"node": replica, "is": "different from the others; it is rebuilt"}})
             if replica == own:
@@ -118,22 +160,8 @@ class Comparison:
             else:
                 self._ask(others[replica], "differs")
                 self._gossip.conditions.note_differs(replica)
-        self._position = b"" if usual is None else usual[1]
-        if not self._position and not self._identity.differs:
+        if not self._pass.position and not self._identity.differs:
             self._end_pass()
-
-    def _note_undecided(self, replicas: set[int]) -> None:
-        if not replicas <= self._undecided:
-            log.error(
-                "cluster",
-                extra={
-                    "facts": {
-                        "nodes": sorted(replicas),
-                        "is": ("of different data, and none has a majority; see phantomdb cluster verify"),
-                    }
-                },
-            )
-        self._undecided, self._equal = self._undecided | replicas, set()
 
     def _end_pass(self) -> None:
         if len(self._equal) > 1:
@@ -160,17 +188,14 @@ class Comparison:
     def answer(self, timestamp: int, start: bytes, size: int) -> Result:
         """Return the digest of a slice that the leader asks for. Raises NotLeader if this node lags, and SnapshotTooOld
         if the versions are gone."""
-        self._position = start
+        self._pass.position = start
         if not self._node.log.replica.wait(timestamp, WAIT_MS):
             raise NotLeader("this node has not caught up with the cluster yet")
         return self._digest(timestamp, start, min(size, 16 * SLICE_BYTES))
 
     def _digest(self, timestamp: int, start: bytes, size: int) -> Result:
-        try:
-            return slice_digest(self._served.database.store, timestamp, start, size)
-        except (CorruptionError, FileMissing) as error:
-            log.error("cluster", extra={"facts": {"node": self._identity.replica, "cannot_read": error.path}})
-            return DAMAGED
+        store = self._served.database.store
+        return unless_damaged(self._identity.replica, lambda: slice_digest(store, timestamp, start, size))
 
     def condemn(self) -> None:
         """Mark this node's data as wrong. The node serves no client until its database has been replaced, not even

@@ -7,9 +7,7 @@ a replica           that a majority outvotes twice on one slice --> is given up,
 from __future__ import annotations
 
 import logging
-import time
-from collections import Counter
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
@@ -20,9 +18,9 @@ from phantomdb.cluster.members import node_of
 from phantomdb.cluster.messages import Number
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
+from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.sharding.splits import hash_slots_at
-from phantomdb.server.cluster.comparison import DAMAGED, PAUSE_S, SHARE, SLICE_BYTES, WAIT_MS, Result
+from phantomdb.server.cluster.comparison import SLICE_BYTES, WAIT_MS, Pass, Result, log_undecided, unless_damaged
 from phantomdb.server.cluster.digest import OF_GROUP, SyncPoint, digest, slice_digest, sync_point_of
 
 if TYPE_CHECKING:
@@ -59,8 +57,7 @@ class GroupComparison:
         self._groups, self._transactions = groups, transactions
         self.pause_s = PASS_PAUSE_S
         self._group = -1  # that is being compared
-        self._position = b""
-        self._suspects: set[int] = set()  # the replicas that were outvoted on this slice once
+        self._pass = Pass()
         self._is_undecided = False  # a slice of this pass had no majority
         transactions.serve_blocking(COMPARE, self._answer)
         transactions.serve_blocking(GIVE_UP, self._give_up)
@@ -72,51 +69,35 @@ class GroupComparison:
         self.pause_s = PASS_PAUSE_S
         if not led:
             return
-        if self._group not in led or not (self._position or self._suspects):
+        if self._group not in led or not (self._pass.position or self._pass.suspects):
             self._group = min([group for group in led if group > self._group] or led)
-            self._position, self._suspects, self._is_undecided = b"", set(), False
+            self._pass, self._is_undecided = Pass(), False
         self._compare(led[self._group])
 
     def _compare(self, leader: LocalReplica) -> None:
         group, own, point = leader.group, leader.raft.replica, self._sync_point(0, leader.group)
-        began = time.thread_time()
-        results = {own: self._answer(0, Slice(Which(group, own), point, self._position))}
-        pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
-        for replica in {*leader.call(lambda raft, _now: reconciler.current(raft))} - {own}:
-            with suppress(PhantomError):  # it misses this slice
-                results[replica] = self._transactions.ask(
-                    node_of(replica), COMPARE, Slice(Which(group, replica), point, self._position)
-                )
-        usual, _ = next(iter(Counter(one for one in results.values() if one != DAMAGED).most_common()), (None, 0))
-        odd = {replica for replica, result in results.items() if result != usual}
-        if odd and odd != self._suspects:  # once more, at a later timestamp
-            self._suspects, self.pause_s = odd, PAUSE_S
-            return
-        self._suspects = set()
-        if odd and leader.raft.members.has_majority(results.keys() - odd):
-            for replica in sorted(odd, key=own.__eq__):
-                self._transactions.ask(node_of(replica), GIVE_UP, Which(group, replica))
-        elif odd:
-            self._note_undecided(group, sorted(map(node_of, results)))
-        self._position = b"" if usual is None else usual[1]
-        if self._position:
-            self.pause_s = pause_s
-        elif not self._is_undecided:
-            self._groups.undecided = self._groups.undecided - {group}
 
-    def _note_undecided(self, group: int, nodes: list[int]) -> None:
-        if group not in self._groups.undecided:
-            log.error(
-                "cluster",
-                extra={
-                    "facts": {
-                        "group": group,
-                        "nodes": nodes,
-                        "is": ("of different data, and none has a majority; see phantomdb cluster verify"),
-                    }
-                },
+        def digest_at(replica: int) -> Result:
+            asked = Slice(Which(group, replica), point, self._pass.position)
+            return (
+                self._answer(0, asked) if replica == own else self._transactions.ask(node_of(replica), COMPARE, asked)
             )
-        self._is_undecided, self._groups.undecided = True, self._groups.undecided | {group}
+
+        others = {*leader.call(lambda raft, _now: reconciler.current(raft))} - {own}
+        verdict = self._pass.compare(own, others, digest_at)
+        if verdict is None or self._pass.position:
+            self.pause_s = self._pass.pause_s
+        if verdict is None:
+            return
+        if leader.raft.members.has_majority(verdict.usual):
+            for replica in sorted(verdict.odd, key=own.__eq__):
+                self._transactions.ask(node_of(replica), GIVE_UP, Which(group, replica))
+        elif verdict.odd:
+            if group not in self._groups.undecided:
+                log_undecided(map(node_of, verdict.usual | verdict.odd), group=group)
+            self._is_undecided, self._groups.undecided = True, self._groups.undecided | {group}
+        if not (self._pass.position or self._is_undecided):
+            self._groups.undecided = self._groups.undecided - {group}
 
     # ---------------------------------------------------------------- requests, in any thread
 
@@ -139,15 +120,15 @@ class GroupComparison:
             raise NotLeader("this replica has not caught up with its group yet")
         if not asked.point.timestamp:  # nothing was ever written
             return b"empty", b""
-        try:
+
+        def of_slice() -> Result:
             hash_slots = hash_slots_at(store, replica.group, asked.point.timestamp)
             result = slice_digest(store, asked.point.timestamp, asked.start, SLICE_BYTES, OF_GROUP, hash_slots)
-        except (CorruptionError, FileMissing) as error:
-            log.error("cluster", extra={"facts": {"node": self._groups.node.number, "cannot_read": error.path}})
-            return DAMAGED
-        if hash_slots != hash_slots_at(store, replica.group):
-            raise NotLeader("the group has been split since")
-        return result
+            if hash_slots != hash_slots_at(store, replica.group):
+                raise NotLeader("the group has been split since")
+            return result
+
+        return unless_damaged(self._groups.node.number, of_slice)
 
     def _give_up(self, _node: int, which: Which) -> bool:
         log.error(
