@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 
 Q = TypeVar("Q")
 A = TypeVar("A")
-TARGETS_MAX = 1 << 32  # each node counts the targets of its locks by itself
 
 
 class NodeReport(Struct):
@@ -60,12 +59,7 @@ class ClusterActivity:
                 session.node = node
             for statement in answer.report.statements:
                 statement.node = node
-            for lock in answer.report.locks:
-                lock.target += node * TARGETS_MAX
-            whole.sessions += answer.report.sessions
-            whole.statements += answer.report.statements
-            whole.locks += answer.report.locks
-            whole.counts += answer.report.counts
+            whole.add(answer.report, node)
         return whole
 
     def signal(self, node: int, pid: int, *, ends: bool) -> bool:

@@ -2,7 +2,7 @@
 
     a follower                                                       the root's leader
     remote.py        its term, which is a session with the leader    sessions.py   the sessions and their leases
-    remote_table.py  asks for its statements        --messages.py--> granting.py   takes locks for them
+    remote_table.py  asks for its statements        --messages.py--> granting.py   takes locks for them, as for workers
                      notes weak locks on tables     <--------------- strong.py     collects these before a strong lock
 
 The session ends with the leader's term or with the connection between the two, and the follower's own term ends with

@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.locks import messages
-from phantomdb.cluster.locks.messages import Strong, Weak, Who
+from phantomdb.cluster.locks.messages import Begun, Strong, Weak, Who
 from phantomdb.cluster.locks.sessions import Session, Sessions
 from phantomdb.cluster.transactions.requests import NoAnswer, report
 from phantomdb.core.errors import PhantomError
@@ -24,11 +24,13 @@ LOOK_S = 0.1  # between two looks whether a relation is still strong
 
 
 class WeakLockCollector:
-    """Asks the followers for their weak locks before the leader grants a strong lock."""
+    """Asks the followers for their weak locks before the leader grants a strong lock. It opens their `sessions`, too,
+    since each begins with the relations that are strong."""
 
     def __init__(self, transactions: Transactions, sessions: Sessions) -> None:
         self._transactions, self._agent, self._sessions = transactions, transactions.agent, sessions
         self._watched: set[Session] = set()
+        transactions.serve(messages.BEGIN, self._begin)
 
     def collect(self, relation: int, timeout_s: float) -> bool:
         """Enter the followers' weak locks on the relation into the lock table. Return False if a follower has not
@@ -39,12 +41,12 @@ class WeakLockCollector:
             return False
         return True
 
-    def begin(self, session: Session) -> dict[int, int]:
-        """Return the relations on which a new session has to ask for weak locks."""
+    async def _begin(self, node: int, number: int) -> Begun:
+        session = self._sessions.open(node, number)
         session.table.collect = self.collect  # first, so that no request passes unseen
-        session.told.update(session.table.strong_relations())
+        strong = session.begin()
         self._watch(session)
-        return dict(session.told)
+        return Begun(session.consensus_term, strong)
 
     async def _collect(self, relation: int) -> None:
         for answer in [self._agent.tasks.start(self._ask(session, relation)) for session in self._sessions.all()]:
@@ -53,9 +55,7 @@ class WeakLockCollector:
     async def _ask(self, session: Session, relation: int) -> None:
         """Enter one follower's weak locks. If the follower cannot be asked, wait for the end of its lease, since its
         locks last that long."""
-        for who, mode in await self._weak_locks(session, relation):
-            if not session.closed.is_done:
-                session.table.grant(session.described(who), ("relation", relation), mode)
+        session.enter_weak(relation, await self._weak_locks(session, relation))
         if session.is_lost:
             await session.closed
 
@@ -67,7 +67,7 @@ class WeakLockCollector:
         try:
             return await self._agent.requests.ask(session.node, messages.STRONG, Strong(session.number, relation))
         except PhantomError:
-            if not session.closed.is_done:
+            if not session.is_closed:
                 self._sessions.lose(session.node)
             return []
 
@@ -80,7 +80,6 @@ class WeakLockCollector:
         """Tell the follower of each relation that no longer has a strong lock."""
         while session.told and not (session.is_lost or session.term.is_over):
             await self._agent.tasks.sleep(LOOK_S)
-            over = session.told.keys() - session.table.strong_relations()
-            if counts := {relation: session.told.pop(relation) for relation in over}:
+            if counts := session.take_back():
                 self._agent.requests.tell(session.node, messages.WEAK, Weak(session.number, counts))
         self._watched.discard(session)

@@ -114,6 +114,15 @@ class Report(Struct):
     silent: list[int] = []
     counts: list[Counts] = []
 
+    def add(self, other: Report, source: int) -> None:
+        """Adds the report of a node or process, each of which counts the targets of its locks by itself."""
+        for lock in other.locks:
+            lock.target += source << 32
+        self.sessions += other.sessions
+        self.locks += other.locks
+        self.statements += other.statements
+        self.counts += other.counts
+
 
 class Nodes(Protocol):
     """The nodes of a cluster, with this one."""

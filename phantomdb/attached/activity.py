@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
 Q = TypeVar("Q")
 A = TypeVar("A")
-TARGETS_MAX = 1 << 32  # each process counts the targets of its locks by itself
 
 # A worker answers these for itself, and the owner for all.
 REPORT = Method("activity.report", bool, Report)  # the request says whether statements are wanted
@@ -43,12 +42,7 @@ class AllProcesses:
     def report(self, *, of_statements: bool) -> Report:
         whole = reports.report(self._engine, of_statements=of_statements)
         for worker, report in self._workers.poll_all(REPORT, of_statements).items():
-            for lock in report.locks:
-                lock.target += worker * TARGETS_MAX
-            whole.sessions += report.sessions
-            whole.locks += report.locks
-            whole.counts += report.counts
-            whole.statements += report.statements
+            whole.add(report, worker)
         whole.statements = _summed(whole.statements)
         return whole
 

@@ -19,8 +19,6 @@ from phantomdb.attached.messages import Welcome
 from phantomdb.attached.sequences import OfferedSequences
 from phantomdb.attached.session import WorkerSession
 from phantomdb.attached.sharing import SharingStore
-from phantomdb.cluster.locks import messages as lock_messages
-from phantomdb.cluster.locks.messages import Strong
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.errors.statements import FeatureNotSupported
@@ -213,7 +211,7 @@ class Owner:
         with its session."""
         for session in self.sessions():
             try:
-                session.locks.collect(relation, partial(session.ask, lock_messages.STRONG, Strong(0, relation)))
+                session.collect(relation)
             except NoAnswer:
                 while not session.has_ended.wait(CHECK_S):
                     stopping.check()  # the request may be that worker's own, for which its end waits

@@ -8,13 +8,15 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.attached import messages
 from phantomdb.attached.feeds import ServedFeeds
-from phantomdb.attached.granting import WorkerLocks
 from phantomdb.attached.large_commits import ServedCommits
 from phantomdb.attached.messages import GiveBack, Handlers, Kept, Needs, Welcome
+from phantomdb.cluster.locks.granting import HANDLERS, GrantedLocks, Handler
+from phantomdb.cluster.locks.messages import STRONG, Acquire, OfOwner, Strong
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core._ext.storage.transactions import row_locks
@@ -49,7 +51,7 @@ class WorkerSession:
         self.silent_s = 0.0  # since its last report, as far as the owner was running
         self.removed_value_files: deque[int] = deque()
         self.handlers = Handlers()
-        self.locks = WorkerLocks(store.lock_table, self.handlers)
+        self.locks = GrantedLocks(store.lock_table)
         self._notices, self._their_notices = messages.blocking_pair()
         self._attachment = Attachment(store.sharing_engine, holders, number, self._notices.fileno(), self._answer)
         self._feeds = ServedFeeds(store, self.handlers)
@@ -67,6 +69,8 @@ class WorkerSession:
         self.handlers.serve(messages.REPORT, self._report)
         self.handlers.serve(messages.GIVE_BACK, self._give_back)
         self.handlers.serve(messages.LOCK_RANGES, self._lock_ranges)
+        for method, handler in HANDLERS:
+            self.handlers.serve(method, partial(self._answer_for_locks, handler))
 
     def await_greeting(self) -> None:
         """Returns when the worker has sent its greeting, or has ended. A server's loop has read it already."""
@@ -75,14 +79,23 @@ class WorkerSession:
 
     def welcome(self, welcome_with: Callable[[dict[int, int]], Welcome], descriptors: list[int]) -> None:
         """Sends the Welcome that has the strong relations, and the descriptors. Raises OSError."""
-
-        def send(strong: dict[int, int]) -> None:
-            with self._their_notices as notices:
-                messages.send_message(self._connection, messages.encode((None, welcome_with(strong))))
-                messages.send_descriptors(self._connection, [*descriptors, notices.fileno()])
+        with self.locks.mutex, self._their_notices as notices:  # until then collect() skips it
+            messages.send_message(self._connection, messages.encode((None, welcome_with(self.locks.begin()))))
+            messages.send_descriptors(self._connection, [*descriptors, notices.fileno()])
             self.is_welcome = True
 
-        self.locks.begin(send)
+    def collect(self, relation: int) -> None:
+        """Enters the worker's weak locks on a relation into the lock table. Raises NoAnswer."""
+        with self.locks.mutex:
+            if self.is_welcome and not self.locks.is_closed:
+                self.locks.told[relation] += 1
+                self.locks.enter_weak(relation, self.ask(STRONG, Strong(0, relation)))
+
+    def _answer_for_locks(self, handler: Handler, request: OfOwner) -> bool:
+        if isinstance(request, Acquire):  # outside the mutex, which this worker's answer may need
+            self._store.lock_table.enter_awaited(request.target)
+        answer = handler(self.locks, request)
+        return answer if isinstance(answer, bool) else answer()
 
     def start(self) -> None:
         self._thread.start()
