@@ -25,12 +25,13 @@ def main() -> int:
         help="simulate several groups on real stores, and transactions across them",
     )
     parser.add_argument("--splits", action="store_true", help="as --transactions, and groups are split meanwhile")
+    parser.add_argument("--nodes", type=int, default=0, help="with --transactions: how many, if not three to five")
     options = parser.parse_args()
 
     def kind(seed: int) -> Simulation | TransactionSimulation:
-        return (
-            TransactionSimulation(seed, options.splits) if options.transactions or options.splits else Simulation(seed)
-        )
+        if options.transactions or options.splits:
+            return TransactionSimulation(seed, options.splits, options.nodes)
+        return Simulation(seed)
 
     if options.seed is not None:
         simulation = kind(options.seed)

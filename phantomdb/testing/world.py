@@ -18,7 +18,7 @@ class World:
     def __init__(self, seed: int) -> None:
         self.random = Random(seed)
         self.now = 0.0
-        self.events = 0
+        self.events, self.events_max = 0, EVENTS_MAX
         self.trace: Callable[[str], None] | None = None
         self._queue: list[tuple[float, int, Callable[..., None], tuple[object, ...]]] = []
         self._number = 0
@@ -34,7 +34,7 @@ class World:
             self.now, _, call, arguments = heapq.heappop(queue)
             self.events += 1
             call(*arguments)
-            if self.events > EVENTS_MAX:
+            if self.events > self.events_max:
                 raise AssertionError("replicas talk without end")
         self.now = until
 

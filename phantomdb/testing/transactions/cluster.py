@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Mapping
 from itertools import pairwise
@@ -9,9 +10,11 @@ from itertools import pairwise
 from msgspec.structs import replace
 
 from phantomdb.cluster import members
+from phantomdb.cluster.control.membership import VOTERS_MAX
 from phantomdb.cluster.control.server import Side
 from phantomdb.cluster.frames import HASH_SLOT_COUNT
 from phantomdb.cluster.groups.map import Group, GroupMap
+from phantomdb.cluster.groups.placement import first_map
 from phantomdb.cluster.identity import Identity, Location, packed
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT
@@ -32,6 +35,14 @@ def _location(number: int) -> Location:
     return Location(number, "", str(number), str(number), "", format=members.FORMAT)
 
 
+def first_places(count: int) -> dict[int, tuple[int, ...]]:
+    """The places that `cluster shard` chooses among so many nodes."""
+    return {
+        group.number: tuple(sorted(group.nodes, key=group.leader.__ne__))
+        for group in first_map(range(1, count + 1), 3).groups
+    }
+
+
 class Cluster:
     """`places`: the first nodes of each group, of which the first should lead; all nodes have the root. The balancer is
     paused, since it goes by the sizes of files. Close the cluster, as its stores have threads."""
@@ -47,6 +58,7 @@ class Cluster:
         self._breaks: Counter[frozenset[int]] = Counter()
         self._asked = (0, 0, 0)  # the node that works on the first command, its life, and its term
         numbers = tuple(sorted({node for nodes in places.values() for node in nodes}))
+        world.events_max *= math.ceil((len(numbers) / VOTERS_MAX) ** 2)  # all nodes report to each other
         for number in numbers:
             self._add(number, numbers, numbers)
         groups = tuple(

@@ -40,7 +40,7 @@ from phantomdb.core.errors import (
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
 from phantomdb.testing.faults import ProcessFaults
 from phantomdb.testing.invariants import Violation
-from phantomdb.testing.transactions.cluster import Cluster
+from phantomdb.testing.transactions.cluster import Cluster, first_places
 from phantomdb.testing.transactions.constraints import Constraints
 from phantomdb.testing.transactions.history import History, Key, Transaction, versions_in
 from phantomdb.testing.transactions.node import LARGE_BYTES, SimulatedNode
@@ -239,13 +239,14 @@ class _Faults(ProcessFaults[SimulatedNode]):
 
 
 class TransactionSimulation(Scene):
-    def __init__(self, seed: int, has_splits: bool = False) -> None:
+    def __init__(self, seed: int, has_splits: bool = False, nodes: int = 0) -> None:
+        """Without `nodes`, the seed chooses among a few small clusters."""
         world = World(seed)
         random = world.random
         election_s = random.choice([0.2, 0.6])
         super().__init__(
             world,
-            random.choice(PLACES),
+            first_places(nodes) if nodes else random.choice(PLACES),
             Settings(
                 heartbeat_s=election_s / 4,
                 election_min_s=election_s,

@@ -54,3 +54,10 @@ def test_long_simulations_break_no_promise(seed: int) -> None:
 @pytest.mark.seeds(20, first=2000)
 def test_long_simulations_with_splits_break_no_promise(seed: int) -> None:
     TransactionSimulation(seed, has_splits=True).run(10.0)
+
+
+@pytest.mark.long
+def test_fifty_nodes_break_no_promise() -> None:
+    simulation = TransactionSimulation(0, nodes=50)
+    assert simulation.run().outcomes["committed"] > 50
+    assert len(simulation.map.groups) == 32
