@@ -18,7 +18,7 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from phantomdb.core._ext.kernels.numerics import NumericCall, NumericKernel
+from phantomdb.core._ext.kernels.numerics import NumericCall, NumericComparison, NumericKernel, unboxed
 from phantomdb.core._ext.rows.row_expressions import (
     Arithmetic,
     BetweenTest,
@@ -102,6 +102,11 @@ def compile_expression(
         return _Compiler(columns, context, has_runs, only_reads, has_effects, undecoded).compile(expression, 0)
     except RecursionError:  # the caller was deeply nested already
         raise StatementTooComplex from None
+
+
+def as_stored(expression: RowExpression) -> RowExpression:
+    """The same for a reader that takes a Numeric for a Decimal, or only asks whether the value is NULL."""
+    return unboxed(expression.source if isinstance(expression, DecodedValue) else expression)
 
 
 def _part(call: Call, document: RowExpression, step: RowExpression) -> RowExpression:
@@ -267,7 +272,7 @@ class _Compiler:
             left, right = arguments
             compiled = Arithmetic(overload.operation.value, overload.python, left, right, result.bits)
         elif isinstance(python, NumericKernel):
-            compiled = NumericCall(python, *arguments)
+            compiled = NumericCall(python, *map(as_stored, arguments))
         elif overload.operation is Operation.TRANSACTION_TIME and not arguments:
             from phantomdb.core._ext.rows.row_times import TransactionTime
 
@@ -319,6 +324,8 @@ class _Compiler:
         is_same = _are_alike(left.type, right.type)
         if is_same and is_plain(left.type.for_equality if call.operation in _EQUALITIES else left.type):
             compiled = Comparison(call.name, *arguments)
+        elif is_same and sort_key(left.type) is float_key and left.type.kind is Kind.DECIMAL:
+            compiled = NumericComparison(call.name, *map(as_stored, arguments))
         elif is_same and sort_key(left.type) is float_key:
             compiled = NumberComparison(call.name, *arguments)
         elif is_same:
@@ -343,7 +350,7 @@ class _Compiler:
             return argument
         compiled: RowExpression = FunctionValue(function, [argument], True)
         if isinstance(function, Strict) and isinstance(function.function, NumericKernel):
-            compiled = NumericCall(function.function, argument)
+            compiled = NumericCall(function.function, as_stored(argument))
         if is_immutable_cast(cast.argument.type, cast.type):
             return self.computed_once(compiled, [argument])
         if self.only_reads and (cast.type.names_object or cast.argument.type.names_object):  # it searches the catalog
@@ -378,9 +385,7 @@ class _Compiler:
         return Negation(self.compile(call.arguments[0], depth))
 
     def null_test(self, call: Call, depth: int) -> RowExpression:
-        argument = self.compile(call.arguments[0], depth)
-        argument = argument.source if isinstance(argument, DecodedValue) else argument
-        return NullTest(argument, call.operation is Operation.IS_NULL)
+        return NullTest(as_stored(self.compile(call.arguments[0], depth)), call.operation is Operation.IS_NULL)
 
     def distinct(self, call: Call, depth: int) -> RowExpression:
         equal = comparison("=", *(argument.type for argument in call.arguments))

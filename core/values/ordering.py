@@ -140,7 +140,12 @@ def compared_by(type_: Type) -> Key | None:
 
 def equated_by(type_: Type) -> Key | None:
     """compared_by() for grouping and joining, where the order does not matter."""
-    return compared_by(type_.for_equality)
+    key = compared_by(type_.for_equality)
+    if key is None and type_.kind is Kind.TIMESTAMPTZ:
+        from phantomdb.core._ext.values.timestamps import instant_key
+
+        return instant_key
+    return key
 
 
 def row_key(types: Sequence[Type]) -> Callable[[Sequence[object]], tuple[object, ...]]:

@@ -18,7 +18,7 @@ DIGITS_AFTER_POINT_MAX: int
 KERNELS: dict[str, NumericKernel]
 
 class Numeric:
-    """A numeric on its way from one kernel to the next."""
+    """A numeric on its way from a scan or a kernel to the next kernel."""
 
     def spilled_as(self) -> tuple[type[Decimal], tuple[str]]: ...
 
@@ -31,6 +31,11 @@ class NumericCall(RowExpression):
     """The value of a kernel for its arguments, or NULL if one of them is."""
 
     def __init__(self, kernel: NumericKernel, first: RowExpression, second: RowExpression | None = None) -> None: ...
+
+class NumericComparison(RowExpression):
+    """=, <>, <, <=, > or >= of two numerics: NaN equals itself and comes after all others."""
+
+    def __init__(self, name: str, first: RowExpression, second: RowExpression) -> None: ...
 
 def unboxed(expression: RowExpression) -> RowExpression:
     """The same expression, but it may give a Numeric in place of a Decimal. Only kernels and sums take that."""

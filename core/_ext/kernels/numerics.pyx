@@ -2,34 +2,36 @@
 
     round(amount * price, 2)   ->   NumericCall(round, NumericCall(multiply, amount, price), 2)
 
-Rows and programs have Decimals. A kernel computes with a Numeric, which is an integer of 128 bits and a scale, and
-hands that to the next kernel. So a whole expression reads each Decimal once, and makes one. A *wide* Numeric has only
-its Decimal: it has too many digits, an exponent above 0, is a negative zero, or is not finite.
+Results and programs have Decimals. A kernel computes with a Numeric, which is an integer of 128 bits and a scale. It
+gets one from a scan or another kernel, so a Decimal is made only for what leaves an expression. A *wide* Numeric has
+only its Decimal: it has too many digits, an exponent above 0, is a negative zero, or is not finite.
 
 The digits are read from the text of a Decimal, which is made several times as fast as its as_tuple().
 """
 cimport cython
 from cpython.long cimport PyLong_AsLongLongAndOverflow
-from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DecodeASCII
+from cpython.unicode cimport PyUnicode_AsUTF8AndSize
 from libc.math cimport isinf
-from libc.stdint cimport uint64_t
+from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.stdlib cimport atoll
 from libc.string cimport memchr
 
 from ..rows.call_checks cimport after_call
 from ..rows.row_expressions cimport RowExpression
 from ..rows.work_limit cimport admitted
+from ..storage.status cimport checked
+from ..values.objects cimport scalar_to_python
+from ..values.scalars cimport DECIMAL_SCALE_BIAS, VALUE_DECIMAL, int_get
 
 import decimal
 
 from phantomdb.core.errors.statements import (DivisionByZero, FeatureNotSupported, InvalidTextRepresentation,
                                               NumericValueOutOfRange)
 
+from ..rows.row_expressions import number_comparison
+from ..values.objects import DECIMAL_UNITS
+
 cdef extern from *:
-    """
-    typedef __int128 phantomdb_int128 __attribute__((aligned(8)));
-    """
-    ctypedef long long int128 "phantomdb_int128"
     int leading_zeros "__builtin_clzll"(uint64_t value) noexcept
 
 cdef enum:
@@ -49,13 +51,14 @@ DIGITS_BEFORE_POINT_MAX, DIGITS_AFTER_POINT_MAX = BEFORE_POINT, AFTER_POINT
 
 cdef object _Decimal = decimal.Decimal, ONE = decimal.Decimal(1)
 cdef tuple ROUNDINGS = (decimal.ROUND_HALF_UP, decimal.ROUND_DOWN, decimal.ROUND_CEILING, decimal.ROUND_FLOOR)
+cdef tuple UNITS = DECIMAL_UNITS
 cdef dict INTEGER_NAMES = {16: "smallint", 32: "integer", 64: "bigint"}
 # EXACT and WITH_NAN of core/values/numbers.py.
 cdef object exact = decimal.Context(2 * (BEFORE_POINT + AFTER_POINT), decimal.ROUND_HALF_UP, -1_000_000_000,
                                     1_000_000_000, capitals=1, traps=[decimal.InvalidOperation, decimal.Overflow])
 cdef object with_nan = exact.copy()
 with_nan.traps[decimal.InvalidOperation] = False
-cdef object text_of = exact.to_sci_string, decimal_of = exact.create_decimal, shifted = exact.scaleb
+cdef object text_of = exact.to_sci_string, multiply_exactly = exact.multiply, shifted = exact.scaleb
 
 cdef int128 POWERS[NARROW_DIGITS + 2]
 cdef int exponent
@@ -70,37 +73,12 @@ for exponent in range(1, NARROW_DIGITS + 2):
 @cython.no_gc
 @cython.freelist(16)
 cdef class Numeric:
-    cdef int128 digits
-    cdef int scale
-    cdef bint is_wide
-    cdef object made                 # its Decimal; None: nobody has needed it
-
     cdef object decimal(self):
-        cdef char text[48]
-        cdef char *end = &text[47]
-        cdef char *at = end
-        cdef int128 rest = magnitude(self.digits)
-        cdef uint64_t low
-        if self.made is not None:
-            return self.made
-        if self.scale:
-            at -= 4
-            at[0], at[1], at[2], at[3] = c'E', c'-', c'0' + self.scale // 10, c'0' + self.scale % 10
-        while rest >> 64:
-            at -= 1
-            at[0] = c'0' + <int> (rest % 10)
-            rest //= 10
-        low = <uint64_t> rest
-        while True:
-            at -= 1
-            at[0] = c'0' + low % 10
-            low //= 10
-            if not low:
-                break
-        if self.digits < 0:
-            at -= 1
-            at[0] = c'-'
-        self.made = decimal_of(PyUnicode_DecodeASCII(at, end - at, NULL))
+        cdef long long high = <long long> (self.digits >> 64)
+        if self.made is None:
+            digits = (<long long> self.digits if self.digits >> 63 == 0 or self.digits >> 63 == -1
+                      else (<object> high << 64) + <object> <uint64_t> self.digits)
+            self.made = multiply_exactly(UNITS[self.scale], digits)
         return self.made
 
     def spilled_as(self):
@@ -152,6 +130,14 @@ cdef Numeric numeric_of(object value):
     if type(value) is _Decimal:
         number.made = value
     return number
+
+
+cdef object stored_numeric(const char *p, size_t size):
+    cdef int64_t digits
+    if size == 0 or not 0 <= <int> <uint8_t> p[0] - <int> DECIMAL_SCALE_BIAS <= NARROW_DIGITS:
+        return scalar_to_python(VALUE_DECIMAL, p, size)
+    checked(int_get(p + 1, size - 1, &digits))
+    return narrow(digits, p[0] - DECIMAL_SCALE_BIAS)
 
 
 cdef inline object boxed(object value):
@@ -548,6 +534,26 @@ cdef class NumericCall(RowExpression):
             after_call(admitted((first.made, None if second is None else second.made)))
         result = self.kernel.body(self.kernel, first, second)
         return result if self.gives_numeric else boxed(result)
+
+
+@cython.final
+cdef class NumericComparison(RowExpression):
+    cdef _Operand first, second
+    cdef bint if_less, if_equal, if_greater
+    cdef object compare_wide
+
+    def __init__(self, str name, first, second):
+        self.first, self.second, self.compare_wide = _Operand(first), _Operand(second), number_comparison(name)
+        self.if_less, self.if_equal, self.if_greater = "<" in name, "=" in name, ">" in name
+
+    cdef object value(self, object row):
+        cdef Numeric first = self.first.of(row), second = self.second.of(row)
+        cdef int128 left, right
+        if first is None or second is None:
+            return None
+        if not aligned(first, second, &left, &right):
+            return self.compare_wide(first.decimal(), second.decimal())
+        return self.if_less if left < right else self.if_greater if left > right else self.if_equal
 
 
 cpdef RowExpression unboxed(RowExpression expression):

@@ -341,7 +341,7 @@ cdef class AggregateRows(Collector):
         cdef tuple values, key
         cdef Py_ssize_t size
         while pull(self.source, execution):
-            values = self.key_values(frame)
+            values = computed(self.keys, frame)
             key = self.compared(values)
             group, size = groups.get(key), 0
             if later is not None and (group is None or self.keeps_values):
@@ -395,18 +395,15 @@ cdef class AggregateRows(Collector):
                 inputs.append((i, value))
         return inputs
 
-    cdef tuple key_values(self, list frame):
-        cdef list values = []
-        cdef Py_ssize_t i
-        for i in range(PyTuple_GET_SIZE(self.keys)):
-            values.append((<RowExpression> PyTuple_GET_ITEM(self.keys, i)).value(frame))
-        return tuple(values)
-
     cdef tuple compared(self, tuple values):
         if self.functions is None:
             return values
-        return tuple([value if value is None or function is None else as_key(function(value))
-                      for value, function in zip(values, self.functions)])
+        cdef list key = list(values)
+        cdef Py_ssize_t i
+        for i in range(len(key)):
+            if (function := self.functions[i]) is not None and key[i] is not None:
+                key[i] = as_key(function(key[i]))
+        return tuple(key)
 
     cdef list new_group(self, tuple values):
         """The values of the keys as they are, then an accumulator for each fold."""

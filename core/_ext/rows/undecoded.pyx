@@ -1,4 +1,4 @@
-"""Documents and arrays that stay bytes until an expression reads them.
+"""Documents and arrays that stay bytes until an expression reads them, and numerics that need no Decimal till then.
 
     SELECT * FROM event WHERE data ->> 'kind' = 'mail' ORDER BY at LIMIT 20
 
@@ -9,11 +9,12 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t
 
+from ..kernels.numerics cimport Numeric, stored_numeric
 from ..storage.status cimport checked
 from ..values.document cimport Container, container_find, container_open, container_piece, document_members
 from ..values.objects cimport json_null, text_utf8
 from ..values.record cimport value_to_python
-from ..values.scalars cimport VALUE_ARRAY, VALUE_JSON, is_scalar
+from ..values.scalars cimport VALUE_ARRAY, VALUE_DECIMAL, VALUE_JSON, is_scalar
 from .row_expressions cimport RowExpression
 from .spilling.holding cimport size_of
 
@@ -46,6 +47,8 @@ def _restored(int kind, bytes data, decoded_value):
 
 
 cdef object undecoded(int kind, const char *p, size_t size):
+    if kind == VALUE_DECIMAL:
+        return stored_numeric(p, size)
     cdef _Undecoded value = _Undecoded.__new__(_Undecoded)
     value.kind, value.data = kind, PyBytes_FromStringAndSize(p, size)
     return value
@@ -58,6 +61,8 @@ cpdef object copied(object value):
 
 
 cdef inline object decoded(object value):
+    if type(value) is Numeric:
+        return (<Numeric> value).decimal()
     return (<_Undecoded> value).whole() if type(value) is _Undecoded else value
 
 

@@ -16,3 +16,6 @@ def write_timestamp(value: datetime, zone: tzinfo | None = None, is_for_json: bo
 
 def write_offset(seconds: int) -> str:
     """Writes an offset, given in seconds east of Greenwich."""
+
+def instant_key(value: datetime) -> object:
+    """What equal timestamps with a time zone share. Their own hash takes ten times as long."""

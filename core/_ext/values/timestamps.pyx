@@ -8,7 +8,7 @@ from cpython.datetime cimport (date, datetime, datetime_day, datetime_hour, date
                                timedelta_seconds)
 from cpython.unicode cimport PyUnicode_DecodeASCII
 
-from .scalars cimport DAY_MICROSECONDS, Civil, civil_from_days
+from .scalars cimport DAY_MICROSECONDS, Civil, civil_from_days, days_from_civil
 
 import_datetime()
 
@@ -47,6 +47,17 @@ cdef datetime in_zone(datetime value, zone):
     if datetime_tzinfo(value) is not get_utc():
         return value.astimezone(zone)
     return value if zone is get_utc() else zone.fromutc(with_zone(value, zone, 0))
+
+
+def instant_key(value):
+    if type(value) is not datetime and is_infinite(value):
+        return value
+    cdef datetime moment = <datetime?> value
+    cdef long long seconds = (datetime_hour(moment) * 60 + datetime_minute(moment)) * 60 + datetime_second(moment)
+    seconds += DAY_SECONDS * days_from_civil(datetime_year(moment), datetime_month(moment), datetime_day(moment))
+    if datetime_tzinfo(moment) is not get_utc():
+        seconds -= seconds_of(moment.utcoffset())
+    return seconds * MILLION + datetime_microsecond(moment)
 
 
 # -------------------------------------------------------------------- as text

@@ -11,7 +11,6 @@ from collections.abc import Callable
 from functools import partial, reduce
 from typing import Any
 
-from phantomdb.core._ext.kernels.numerics import unboxed
 from phantomdb.core._ext.rows.row_collectors import (
     ADD,
     CALL,
@@ -29,6 +28,7 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import as_stored
 from phantomdb.core.plans.facts import COMMON, ELSEWHERE, LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import renumbered
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
@@ -132,10 +132,11 @@ def _grouping(preparer: Preparer, node: plan.Aggregate, below: PhysicalNode) -> 
 
 
 def _inputs(assembly: Assembly, call: plan.AggregateCall) -> list[RowExpression]:
-    """The arguments, then the keys of ORDER BY. A sum takes its numerics as their kernels give them."""
+    """The arguments, then the keys of ORDER BY. A count or a sum of numerics needs no value to be decoded."""
     inputs = assembly.expressions([*call.arguments, *[key.expression for key in call.order_by]])
-    is_plain_sum = call.operation in _TOTALS and not (call.is_distinct or call.order_by)
-    return list(map(unboxed, inputs)) if is_plain_sum and call.arguments[0].type.kind is Kind.DECIMAL else inputs
+    is_sum = call.operation in _TOTALS and call.arguments[0].type.kind is Kind.DECIMAL
+    takes_stored = (is_sum or call.operation is Operation.COUNT) and not (call.is_distinct or call.order_by)
+    return list(map(as_stored, inputs)) if takes_stored else inputs
 
 
 def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:

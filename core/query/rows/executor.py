@@ -85,6 +85,8 @@ MOST_COST = 4000.0
 TABLE_SHARE = 0.02
 MOST_REJECTED = 10_000  # rows that plain comparisons drop while DuckDB would plan; they come on top
 MEMBER_SHARE = 0.3  # on top, if it reads members of jsonb: DuckDB calls us for each batch of the table's rows
+CALLBACK_COST = 10.0  # on top, for each row of the result and each call in it for which DuckDB has to ask us
+MOST_CALLBACK_ROWS = 100_000  # up to which that counts; a larger result should flow to its reader as it is computed
 SET_COST = 4.0  # times the square of a statement's set operations: DuckDB's planning of 800 takes a second
 UNBATCHED_COST = 20.0  # the limit with a function over batches, which gets each row alone here
 READ_FACTOR = 4  # a run gives up after reading this many times the rows of the limit
@@ -183,7 +185,7 @@ def prepare(
             return None
         most = most_cost(preparer.table_statistics.values())
         if root.cost + root.once > most:
-            most += _cost_of_slow_parts(preparer)
+            most += _cost_of_slow_parts(preparer) + _cost_of_callbacks(query.plan, root.rows)
         if root.pair_cost > most and not is_forced and (row_plan := _without_pairs(preparer, root)) is not None:
             return row_plan
         if (
@@ -223,6 +225,17 @@ def _cost_of_slow_parts(preparer: _Preparer) -> float:
     }
     rows = sum(statistics.row_count for table, statistics in preparer.table_statistics.items() if table in tables)
     return SET_COST * sum(isinstance(part, plan.SetOperation) for part in parts) ** 2 + MEMBER_SHARE * rows
+
+
+def _cost_of_callbacks(node: plan.Node, row_count: float) -> float:
+    """What the vector executor spends on converting values for the functions of a result that DuckDB lacks."""
+    while isinstance(node, plan.Sort | plan.Limit):
+        node = node.input
+    if not isinstance(node, plan.Project) or row_count > MOST_CALLBACK_ROWS or facts(node).traits & BATCHES:
+        return 0.0
+    calls = [part for item in node.items for part in walk(item.expression) if isinstance(part, plan.Call)]
+    count = sum(call.overload.duckdb is None and bool(facts(call).columns) for call in calls)
+    return CALLBACK_COST * count * row_count
 
 
 def most_cost(tables: Iterable[PlannerStatistics]) -> float:

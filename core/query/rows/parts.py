@@ -261,7 +261,7 @@ class Preparer(Protocol):
     def is_used(self, column: plan.Column, answered: Sequence[plan.Expression]) -> bool: ...
 
 
-_SLOW_TO_DECODE = (Kind.JSON, Kind.ARRAY)
+_SLOW_TO_DECODE = (Kind.JSON, Kind.ARRAY, Kind.DECIMAL)
 
 
 ReadRows = Callable[[Any], Sequence[Any]]  # from the frame to the rows of a subquery
@@ -295,7 +295,7 @@ class Assembly:
         self._only_reads, self._has_effects = not traits & (EFFECTS | MODIFIES), bool(traits & EFFECTS)
         self.context = EvaluationContext(subquery=self._subquery)
         self.slots: dict[int, int] = {}
-        self._undecoded: set[int] = set()  # slots that may hold bytes in place of a document or an array
+        self._undecoded: set[int] = set()  # slots that may hold bytes or a Numeric in place of a value
         self._has_constant_containers = False
         self.made: dict[PhysicalNode, Operator] = {}
         self.width = 0
@@ -324,7 +324,7 @@ class Assembly:
         return ComputeRows(operator, [(slot, copy_of(ColumnValue(slot))) for slot in slots]) if slots else operator
 
     def lazy_operator(self, physical: PhysicalNode) -> Operator:
-        """operator(), but documents and arrays may still be bytes (_ext/rows/undecoded.pyx). It serves a node that
+        """operator(), but some values may still be undecoded (_ext/rows/undecoded.pyx). It serves a node that
         reads them only by expression(), and keeps them in the same slots."""
         self.made[physical] = physical.operator = created = physical.make(self)
         return created

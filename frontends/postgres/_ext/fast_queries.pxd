@@ -72,3 +72,4 @@ cdef class FastQueries:
     cdef object change_at_once(self, Known known, list values)
     cdef bint may_open(self, Request request, bint waits) except -1
     cdef bint write_rows(self, Request request, ResultFields result, bint may_send) except -1
+    cdef Py_ssize_t write(self, Known known, bytearray out, rows) except -1

@@ -521,23 +521,33 @@ cdef class FastQueries:
         cdef list rows
         if request.is_simple:
             append(request.out, known.head)
+        parts = result.columns_once(PORTION_ROWS, PORTION_BYTES) if may_send and request.limit <= 0 else None
+        if parts is not None:
+            for columns in parts:
+                count += self.write(known, request.out, columns)
+                self.send_part(request.out)
+            complete(request.out, known.tag, count)
+            return False
         while True:
             size, before = min(most, request.limit - count) if request.limit > 0 else most, len(request.out)
             if not size:
                 append(request.out, SUSPENDED)
                 return True
             rows = result.fetchall() if is_whole else result.fetchmany(size)
-            if known.needs_context:
-                self.convert((<object> known.writer).write, request.out, rows)
-            else:
-                known.writer.write(request.out, rows)
-            count += len(rows)
+            count += self.write(known, request.out, rows)
             if is_whole or len(rows) < size:
                 complete(request.out, known.tag, -1 if known.is_control else count)
                 return False
             most = min(<long long> PORTION_ROWS, 1 + size * <long long> PORTION_BYTES // (len(request.out) - before))
             if may_send:
                 self.send_part(request.out)
+
+    cdef Py_ssize_t write(self, Known known, bytearray out, rows) except -1:
+        if known.needs_context:
+            self.convert((<object> known.writer).write, out, rows)
+        else:
+            known.writer.write(out, rows)
+        return len(rows)
 
 
 cdef int complete(bytearray out, bytes tag, long long count) except -1:

@@ -10,9 +10,11 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.core.query.vector.arrow.results import ArrowRows
 from phantomdb.frontends.postgres.fast_calls import SCOPES_MAX
 from phantomdb.server.admission.admission import Admission
 from tests.support.postgresql.wire import FLUSH, SYNC, Wire, bind, close, describe, execute, parse, query, served
+from tests.support.spies import calls_of
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -273,3 +275,16 @@ def test_a_repeated_parse_describes_the_table_as_it_is_now(db: phantomdb.Databas
             assert len(wire.ask(parse("TABLE wide", name), describe("S", name), SYNC)[2].columns) == width
             wire.ask(close("S", name), SYNC)
         db.sql(f"ALTER TABLE wide ADD c{width} int")
+
+
+@pytest.mark.slow
+def test_a_repeated_report_goes_from_arrow_to_the_wire_as_the_first_did(
+    wire: Wire, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    wire.ask(query("CREATE TABLE sale AS SELECT n, n * 0.25 AS x, now() AS at FROM generate_series(1, 20000) n"))
+    wire.ask(parse("SELECT * FROM sale ORDER BY n", name="all"), SYNC)
+    converted = calls_of(monkeypatch, ArrowRows, "_rows_of")
+    unconverted = calls_of(monkeypatch, ArrowRows, "_columns")
+    first, *others = [wire.ask(bind(name="all"), execute(), SYNC) for _ in range(4)]
+    assert len(first) > 20000 and others == [first] * 3
+    assert (len(converted), len(unconverted)) == (0, 4)

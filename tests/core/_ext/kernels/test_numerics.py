@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import operator
 from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, ROUND_HALF_UP, Decimal
 from functools import partial
 from random import Random
@@ -9,7 +10,7 @@ from random import Random
 import pytest
 
 from phantomdb.core._ext.kernels import numerics
-from phantomdb.core._ext.kernels.numerics import KERNELS, NumericCall, unboxed
+from phantomdb.core._ext.kernels.numerics import KERNELS, NumericCall, NumericComparison, unboxed
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, float_key
 from phantomdb.core.functions.numbers.arithmetic import numeric_root
 from phantomdb.core.values import NUMERIC, decimal
@@ -60,6 +61,19 @@ def test_a_result_goes_on_to_the_next_kernel_with_all_its_digits(seed):
         call = NumericCall(KERNELS[outer], NumericCall(KERNELS[inner], ColumnValue(0), ColumnValue(1)), ColumnValue(2))
         assert_same(call, lambda row, f=BINARY[outer], g=BINARY[inner]: f(g(row[0], row[1]), row[2]), row)
         assert call([None, *row[1:]]) is None
+
+
+def test_comparisons_have_the_order_of_sorts(seed):
+    chance = Random(seed)
+    plain = {"=": "eq", "<>": "ne", "<": "lt", "<=": "le", ">": "gt", ">=": "ge"}
+    tests = [
+        (NumericComparison(name, ColumnValue(0), ColumnValue(1)), getattr(operator, plain[name])) for name in plain
+    ]
+    for _ in range(1000):
+        a = number(chance, edges=0.2)
+        b = WITH_NAN.multiply(a, Decimal("1.000")) if chance.random() < 0.3 else number(chance, edges=0.2)
+        for test, compare in tests:
+            assert (test([a, b]), test([a, None])) == (compare(float_key(a), float_key(b)), None), (a, b)
 
 
 def test_rounding_and_casts(seed):

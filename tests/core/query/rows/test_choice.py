@@ -224,3 +224,10 @@ def test_a_random_condition_of_a_join_is_drawn_for_each_pair(db, executor, pairs
     with db.session() as session:
         session.sql(f"SET phantomdb.executor = {executor}")
         assert session.sql(f"WITH {tables} SELECT count(DISTINCT a.id) FROM {pairs} random() < 0.5").scalar() == 50
+
+
+@pytest.mark.slow
+def test_a_result_that_duckdb_would_ask_us_to_compute_stays_with_the_rows(db):
+    assert "Executor: rows" in explained(db, "SELECT jsonb_build_object('id', id, 'n', n) FROM job")
+    assert "Executor: vector" in explained(db, "SELECT n + 1 FROM job")
+    assert "Executor: vector" in explained(db, "SELECT jsonb_build_object('sum', sum(n)) FROM job")

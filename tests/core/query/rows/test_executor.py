@@ -7,6 +7,7 @@ import threading
 import tracemalloc
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import UTC, datetime, timedelta, timezone
 from typing import Any
 
 import pytest
@@ -513,3 +514,12 @@ def test_a_total_of_numerics_does_not_keep_its_values(aggregate: str) -> None:
             assert tracemalloc.get_traced_memory()[1] < 30000 * 50  # a Decimal takes about 100 bytes
         finally:
             tracemalloc.stop()
+
+
+def test_the_same_moment_in_two_zones_is_one_group():
+    noon = datetime(2026, 3, 1, 12, 0, 0, 5, UTC)
+    moments = [noon, noon.astimezone(timezone(timedelta(hours=-13, seconds=7))), noon + timedelta(microseconds=1)]
+    query = """SELECT count(*) FROM (VALUES (?::timestamptz), (?), (?), ('infinity'), ('infinity'), ('-infinity'),
+        (NULL)) moments (at) GROUP BY at ORDER BY at"""
+    with phantomdb.open(":memory:") as database:
+        assert database.sql(query, moments).fetchall() == [(1,), (2,), (1,), (2,), (1,)]

@@ -1,7 +1,8 @@
-"""Documents and arrays are decoded late and in part, and the answers stay the same."""
+"""Documents, arrays and numerics are decoded late and in part, and the answers stay the same."""
 
 import tracemalloc
 from collections.abc import Iterator
+from decimal import Decimal
 
 import pytest
 
@@ -142,6 +143,32 @@ def test_an_expression_has_the_same_values_for_a_part_of_an_object(db: phantomdb
 @pytest.mark.parametrize("text", WITH_THE_WHOLE)
 def test_whatever_else_reads_an_object_gets_all_of_it(db: phantomdb.Database, text: str) -> None:
     assert rows_of(db, text) == decoded_at_once(db, text) != []
+
+
+NUMBERS = "0 0.00 -1.50 1.5 1e3 1e-37 1e-38 1e-64 999999999999999999 -9223372036854775808 18446744073709551616.5 NaN"
+WITH_NUMERICS = [
+    "SELECT x, x + 0, x * x, -x, x > 1.5, x = x * 1.0, x IS NULL, x::text, x IN (1.5, 0), coalesce(x, 7) FROM price",
+    "SELECT count(x), count(DISTINCT x), sum(x), avg(x), min(x), max(x), array_agg(x) FROM price WHERE x < 'NaN'",
+    "SELECT a.x, b.x FROM price a FULL JOIN price b ON a.x = -b.x",
+    "SELECT a.x, b.x FROM price a JOIN price b ON a.x = b.x AND a.id < b.id",
+    "SELECT x, sum(x) OVER (ORDER BY x, id), lag(x) OVER (ORDER BY id) FROM price",
+    "SELECT x, count(*) FROM price GROUP BY ROLLUP (x)",
+    "SELECT DISTINCT ON (x) x FROM price ORDER BY x DESC, id LIMIT 5",
+    "SELECT x FROM price UNION SELECT (SELECT x FROM price WHERE id = p.id + 1) FROM price p",
+    "WITH kept AS MATERIALIZED (SELECT x FROM price) SELECT to_jsonb(kept), kept FROM kept",
+    "SELECT x FROM price WHERE x = ANY (SELECT x FROM price WHERE id < 4) FOR UPDATE",
+    "UPDATE price SET x = x * 1 WHERE x >= 0 RETURNING x",
+]
+
+
+@pytest.mark.parametrize("text", WITH_NUMERICS)
+def test_numerics_leave_a_query_as_decimals_with_their_digits(db: phantomdb.Database, text: str) -> None:
+    db.sql("CREATE TABLE IF NOT EXISTS price (id int PRIMARY KEY, x numeric)")
+    numbers = "SELECT id, x::numeric FROM unnest(?::text[]) WITH ORDINALITY n (x, id)"
+    db.sql(f"INSERT INTO price {numbers} ON CONFLICT DO NOTHING", [[*NUMBERS.split(), None]])
+    assert rows_of(db, text) == decoded_at_once(db, text) != []
+    stored = db.sql("SELECT x FROM price WHERE x IS NOT NULL ORDER BY id").fetchall()
+    assert [f"{x:f}" for (x,) in stored] == [f"{Decimal(x):f}" for x in NUMBERS.split()]
 
 
 @pytest.mark.parametrize("columns", ["id", "data"])
