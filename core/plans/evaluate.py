@@ -41,13 +41,14 @@ from phantomdb.core._ext.rows.row_expressions import (
     RowFunction,
     SetMembership,
     Strict,
+    SubqueryValue,
     float_key,
     number_comparison,
 )
-from phantomdb.core._ext.rows.undecoded import DecodedMembers, DecodedValue, UndecodedPart
+from phantomdb.core._ext.rows.undecoded import DecodedMembers, DecodedValue, UndecodedPart, UuidBytes
 from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.context import running
-from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
+from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
 from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
 from phantomdb.core.functions.registry import Volatility
@@ -105,7 +106,7 @@ def compile_expression(
 
 
 def as_stored(expression: RowExpression) -> RowExpression:
-    """The same for a reader that takes a Numeric for a Decimal, or only asks whether the value is NULL."""
+    """The same for a reader that takes the value undecoded, or a Numeric for a Decimal."""
     return unboxed(expression.source if isinstance(expression, DecodedValue) else expression)
 
 
@@ -322,7 +323,10 @@ class _Compiler:
             return Constant(None)
         compiled: RowExpression
         is_same = _are_alike(left.type, right.type)
-        if is_same and is_plain(left.type.for_equality if call.operation in _EQUALITIES else left.type):
+        if is_same and left.type.kind is Kind.UUID:
+            keys = [self.computed_once(UuidBytes(as_stored(argument)), [argument]) for argument in arguments]
+            compiled = Comparison(call.name, *keys)
+        elif is_same and is_plain(left.type.for_equality if call.operation in _EQUALITIES else left.type):
             compiled = Comparison(call.name, *arguments)
         elif is_same and sort_key(left.type) is float_key and left.type.kind is Kind.DECIMAL:
             compiled = NumericComparison(call.name, *map(as_stored, arguments))
@@ -460,10 +464,8 @@ class _Compiler:
 
         rows = self.context.subquery(subquery, self.columns)
         match subquery.kind:
-            case SubqueryKind.SCALAR:
-                return RowFunction(lambda outer: _only_value(rows(outer)))
-            case SubqueryKind.EXISTS:
-                return RowFunction(lambda outer: next(iter(rows(outer)), None) is not None)
+            case SubqueryKind.SCALAR | SubqueryKind.EXISTS:
+                return SubqueryValue(rows, subquery.kind is SubqueryKind.EXISTS)
             case SubqueryKind.ARRAY:
                 return RowFunction(derived(first_column, rows, self.context))
             case SubqueryKind.ROWS:
@@ -512,15 +514,6 @@ _SPECIAL: dict[Operation, Callable[[_Compiler, Call, int], RowExpression]] = {
 
 
 _STEADY = (Source.CLOCK, Source.TIME_ZONE, Source.LANGUAGE, Source.CATALOG)  # the same throughout a run
-
-
-def _only_value(rows: Iterable[Row]) -> Value:
-    value: Value = None
-    for number, row in enumerate(rows):
-        if number:
-            raise CardinalityViolation("more than one row returned by a subquery used as an expression")
-        value = row[0]
-    return value
 
 
 def _can_hash(subquery: Subquery) -> bool:

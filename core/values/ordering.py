@@ -23,6 +23,7 @@ import math
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import partial
+from operator import attrgetter
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import float_key, same
@@ -32,6 +33,7 @@ from phantomdb.core.values.order_bytes import json_bytes
 
 MICROSECONDS_PER_DAY = 86_400_000_000
 Key = Callable[[Any], Any]
+_NUMBER_OF_UUID: Key = attrgetter("int")  # a UUID is hashed and compared in Python
 
 
 def interval_key(value: Interval) -> int:
@@ -145,7 +147,7 @@ def equated_by(type_: Type) -> Key | None:
         from phantomdb.core._ext.values.timestamps import instant_key
 
         return instant_key
-    return key
+    return _NUMBER_OF_UUID if key is None and type_.kind is Kind.UUID else key
 
 
 def row_key(types: Sequence[Type]) -> Callable[[Sequence[object]], tuple[object, ...]]:

@@ -22,6 +22,12 @@ class RowFunction(RowExpression):
 
     def __init__(self, function: _Evaluator) -> None: ...
 
+class SubqueryValue(RowExpression):
+    """The value in the only row that `rows` gives for the outer row, or with `is_exists` whether it gives any. Raises
+    CardinalityViolation."""
+
+    def __init__(self, rows: _Evaluator, is_exists: bool) -> None: ...
+
 class ColumnValue(RowExpression):
     """The row's value at `position`."""
 

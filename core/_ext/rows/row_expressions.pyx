@@ -21,6 +21,8 @@ from .work_limit cimport admitted
 from decimal import Decimal
 from functools import partial
 
+from phantomdb.core.errors.statements import CardinalityViolation
+
 cdef extern from "Python.h":
     long long PyLong_AsLongLongAndOverflow(object value, int *overflow) except? -1
 
@@ -594,6 +596,29 @@ cdef class BetweenTest(RowExpression):
             return False
         below = None if high is None else self.not_more(argument, high)
         return False if below is False else None if above is None or below is None else True
+
+
+# -------------------------------------------------------------------- subqueries
+
+@cython.final
+cdef class SubqueryValue(RowExpression):
+    """The value in the only row that `rows` gives for the outer row, or with `is_exists` whether it gives any."""
+
+    cdef object rows
+    cdef bint is_exists
+
+    def __init__(self, rows, bint is_exists):
+        self.rows, self.is_exists = rows, is_exists
+
+    cdef object value(self, object row):
+        cdef object only = None
+        for found in self.rows(row):
+            if self.is_exists:
+                return True
+            if only is not None:
+                raise CardinalityViolation("more than one row returned by a subquery used as an expression")
+            only = found
+        return False if self.is_exists else None if only is None else item_at(only, 0)
 
 
 # -------------------------------------------------------------------- choices

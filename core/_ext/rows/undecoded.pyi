@@ -14,6 +14,11 @@ class DecodedValue(RowExpression):
     @property
     def source(self) -> RowExpression: ...
 
+class UuidBytes(RowExpression):
+    """The 16 bytes of the uuid that `source` gives, decoded or not."""
+
+    def __init__(self, source: RowExpression) -> None: ...
+
 class DecodedMembers(RowExpression):
     """DecodedValue for jsonb, but an object may lack the members that `names` does not give. NULL: all are wanted."""
 

@@ -1,4 +1,4 @@
-"""Documents and arrays that stay bytes until an expression reads them, and numerics that need no Decimal till then.
+"""Documents, arrays, uuids and numerics that stay as records have them until an expression reads them.
 
     SELECT * FROM event WHERE data ->> 'kind' = 'mail' ORDER BY at LIMIT 20
 
@@ -82,6 +82,22 @@ cdef class DecodedValue(RowExpression):
 
     cdef object value(self, object row):
         return decoded(self.source.value(row))
+
+
+@cython.final
+cdef class UuidBytes(RowExpression):
+    """The 16 bytes of a uuid, which have its order. A UUID itself is made and compared in Python."""
+
+    cdef RowExpression source
+
+    def __init__(self, RowExpression source not None):
+        self.source = source
+
+    cdef object value(self, object row):
+        cdef object value = self.source.value(row)
+        if value is None:
+            return None
+        return data if (data := bytes_of(value)) is not None else decoded(value).int.to_bytes(16, "big")
 
 
 @cython.final

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from operator import itemgetter
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext, FunctionValue, RowExpression
 from phantomdb.core.indexes.implication import is_told_by_equality
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import COMMON, LOCKS, ROUTINE, VOLATILE, facts
@@ -30,9 +29,10 @@ def may_remember(subquery: plan.Subquery) -> bool:
     )
 
 
-def remembered(rows: Rows, slots: Sequence[int], context: EvaluationContext) -> Rows:
-    """Wraps `rows` in a cache by the values of the outer columns, which are in `slots`."""
-    key_of, kept, name = itemgetter(*slots), context.kept, object()
+def remembered(rows: Rows, outer: Sequence[RowExpression], context: EvaluationContext) -> Rows:
+    """Wraps `rows` in a cache by the values of the outer columns."""
+    key_of = outer[0] if len(outer) == 1 else FunctionValue(lambda *values: values, outer, False)
+    kept, name = context.kept, object()
 
     def read(frame: Sequence[object]) -> Sequence[tuple[object, ...]]:
         if (results := kept.get(name)) is None:

@@ -261,7 +261,7 @@ class Preparer(Protocol):
     def is_used(self, column: plan.Column, answered: Sequence[plan.Expression]) -> bool: ...
 
 
-_SLOW_TO_DECODE = (Kind.JSON, Kind.ARRAY, Kind.DECIMAL)
+_SLOW_TO_DECODE = (Kind.JSON, Kind.ARRAY, Kind.DECIMAL, Kind.UUID)
 
 
 ReadRows = Callable[[Any], Sequence[Any]]  # from the frame to the rows of a subquery
@@ -435,5 +435,6 @@ class Assembly:
             from phantomdb.core.query.rows.memos import may_remember, remembered
 
             if may_remember(subquery):
-                return remembered(rows, [columns[number] for number in facts(subquery.plan).columns], self.context)
+                outer = [DecodedValue(ColumnValue(columns[number])) for number in facts(subquery.plan).columns]
+                return remembered(rows, outer, self.context)
         return rows

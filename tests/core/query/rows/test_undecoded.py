@@ -1,4 +1,4 @@
-"""Documents, arrays and numerics are decoded late and in part, and the answers stay the same."""
+"""Documents, arrays, uuids and numerics are decoded late and in part, and the answers stay the same."""
 
 import tracemalloc
 from collections.abc import Iterator
@@ -169,6 +169,23 @@ def test_numerics_leave_a_query_as_decimals_with_their_digits(db: phantomdb.Data
     assert rows_of(db, text) == decoded_at_once(db, text) != []
     stored = db.sql("SELECT x FROM price WHERE x IS NOT NULL ORDER BY id").fetchall()
     assert [f"{x:f}" for (x,) in stored] == [f"{Decimal(x):f}" for x in NUMBERS.split()]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT a.u, b.u, a.u < b.u, a.u = b.u, a.u >= '80000000-0000-0000-0000-000000000000' FROM token a, token b",
+        "SELECT u, count(*), count(u), count(DISTINCT u) FROM token GROUP BY u",
+        "SELECT a.id, b.u FROM token a JOIN token b ON a.u = b.u WHERE a.u::text > '' AND a.u <> md5('1')::uuid",
+        "SELECT u, (SELECT count(*) FROM token WHERE u < t.u AND id <> t.id % 2) FROM token t",
+        "SELECT id FROM token WHERE u = (SELECT md5('2')::uuid) OR u IN (SELECT u FROM token WHERE id = 3)",
+    ],
+)
+def test_uuids_compare_by_their_bytes_as_by_their_values(db: phantomdb.Database, text: str) -> None:
+    numbered = "SELECT id, md5(nullif(id % 7, 0)::text)::uuid AS u FROM generate_series(1, 30) id"
+    db.sql(f"CREATE TABLE IF NOT EXISTS token AS {numbered}")
+    assert rows_of(db, text) == decoded_at_once(db, text) == rows_of(db, text, "vector") != []
 
 
 @pytest.mark.parametrize("columns", ["id", "data"])
