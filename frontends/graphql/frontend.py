@@ -39,7 +39,14 @@ from phantomdb.frontends.graphql.brief import (
     read_directly,
 )
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
-from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError, field_error, formatted
+from phantomdb.frontends.graphql.errors import (
+    BAD_USER_INPUT,
+    MUTATION_REFUSED,
+    NOT_SUBSCRIBED,
+    RequestError,
+    field_error,
+    formatted,
+)
 from phantomdb.frontends.graphql.explain import explain_queries
 from phantomdb.frontends.graphql.fields.resolvers import RUN, CompiledResolver, require_own_name, resolver, role_names
 from phantomdb.frontends.graphql.lifting import with_locations
@@ -343,6 +350,8 @@ class GraphqlSession:
         extensions: Mapping[str, object] | None,
         may_change: bool,
     ) -> GraphqlResult | GraphqlSubscription:
+        if variables and not isinstance(variables, Mapping):
+            return _refused(f"The variables must be a map by name, not {type(variables).__name__}.", BAD_USER_INPUT)
         is_new, cached = False, None
         while True:
             try:

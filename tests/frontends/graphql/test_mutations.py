@@ -282,6 +282,12 @@ def test_an_omitted_filter_value_is_refused(db: phantomdb.Database, text: str, v
     assert data_of(db, everything) == before
 
 
+@pytest.mark.parametrize("variables", [-1, True, "{}", [1]])
+def test_variables_that_are_no_map_are_refused(db: phantomdb.Database, variables: Any) -> None:
+    (error,) = db.graphql("{ flight { id } }", variables).errors
+    assert error["extensions"]["code"] == "BAD_USER_INPUT"
+
+
 def test_a_variable_may_be_left_out_on_purpose(db: phantomdb.Database) -> None:
     text = (
         "mutation ($id: Int = 1, $miles: Int, $more: Boolean!, $where: FlightWhere!) {"
