@@ -35,7 +35,7 @@ from starlette.requests import ClientDisconnect
 from phantomdb.core.access.effects import may_reading_write
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.server import failures
-from phantomdb.server.cluster.succession import Succession, within
+from phantomdb.server.cluster.succession import Subscribers, Succession, term_of
 from phantomdb.server.cluster.upstream import Upstreams
 from phantomdb.server.delivery import LOST, Delivery
 from phantomdb.server.service import MAX_STALENESS_S, PATIENCE_S, TERM
@@ -101,7 +101,7 @@ class Relay:
         self._app, self._host = app, host
         self._upstreams = Upstreams(self._trusting)
         self._tls: ssl.SSLContext | None = None
-        self._succession = Succession()
+        self._succession, self._subscribers = Succession(), Subscribers()
         self._trusted_ns = 0  # mtime of the trusted certificate
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -128,6 +128,7 @@ class Relay:
         """Closes the connections before the server hears of the end, after which it cancels all tasks."""
         if message["type"] != "lifespan.startup.complete":
             await self._succession.close()
+            await self._subscribers.close()
             self._upstreams.close()
         await send(message)
 
@@ -141,7 +142,9 @@ class Relay:
                 else self._forward(member, scope, receive, send)
             )
         elif scope["type"] == "websocket":
-            await self._answer_here(member, await _term_of(member), scope, receive, send)
+            if not member.is_sound:
+                raise member.elsewhere()
+            await self._answer_here(member, await term_of(member), scope, receive, send)
         elif (max_staleness_s := _near(scope)) is not None and member.is_sound and not term.leads:
             MAX_STALENESS_S.set(max_staleness_s)
             await self._app(scope, receive, send)
@@ -187,7 +190,7 @@ class Relay:
         while True:
             may_repeat = time.monotonic() < deadline
             try:
-                await self._answer_here(member, await _term_of(member), scope, body.replayed(), unless_refused)
+                await self._answer_here(member, await term_of(member), scope, body.replayed(), unless_refused)
             except _Elsewhere as elsewhere:
                 del scope["state"]["offer"]
                 delivery = await self._answer_at_rows(member, elsewhere.node, scope, body, send)
@@ -223,10 +226,10 @@ class Relay:
 
         TERM.set(term)
         try:
-            async with within(term, is_endless, partial(_term_of, member)):
+            async with self._subscribers.limit(member, term, is_endless):
                 await self._app(scope, receive, noted)
         except TimeoutError:
-            if not term.is_over:
+            if not is_endless():
                 raise
             await _end(scope, send)
 
@@ -352,14 +355,6 @@ def _holder(member: Member, scope: Scope) -> int | None:
     return int(match[1]) if match and int(match[1]) in member.identity.locations else None
 
 
-async def _term_of(member: Member) -> Term:
-    """Waits for an election. Raises NotLeader."""
-    term: Term | None = member.term
-    while term is None or term.is_over:
-        term = await asyncio.to_thread(member.require)
-    return term
-
-
 def _near(scope: Scope) -> float | None:
     """The staleness that a request accepts if it asks to read from this node, by the headers `Phantom-Read: nearest`
     and Phantom-Max-Staleness (seconds). None: it needs the leader."""
@@ -428,7 +423,7 @@ async def _end(scope: Scope, send: Send) -> None:
     """End a WebSocket or an event stream so that its client comes again: the stream gets no event `complete`."""
     with suppress(RuntimeError, OSError):  # the client has already left
         await send(
-            {"type": "websocket.close", "code": SERVICE_RESTART, "reason": "the leader has changed"}
+            {"type": "websocket.close", "code": SERVICE_RESTART, "reason": "connect again, to any node"}
             if scope["type"] == "websocket"
             else {"type": "http.response.body", "body": b""}
         )

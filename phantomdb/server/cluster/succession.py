@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from typing import TYPE_CHECKING
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
     from phantomdb.server.cluster.member import Member
 
-LOOK_S = 0.05
+LOOK_S, SLOW_LOOK_S = 0.05, 0.25
 
 
 class Succession:
@@ -51,47 +51,54 @@ class Succession:
                     limit.reschedule(asyncio.get_running_loop().time() + grace_s)
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.wait((self._task,))
+        await _cancel(self._task)
 
 
-@asynccontextmanager
-async def within(
-    term: Term, is_endless: Callable[[], bool], next_term: Callable[[], Awaitable[Term]]
-) -> AsyncIterator[None]:
-    """Limits a request that this node answers itself. Once the term is over, raises TimeoutError in the block as soon
-    as `is_endless()` is true; other requests end by themselves. At a follower the block goes on, as long as there is a
-    `next_term()`: without one the node may be cut off, and its subscribers would wait in vain."""
-    loop, is_left = asyncio.get_running_loop(), False
-    following: asyncio.Task[None] | None = None
+class Subscribers:
+    """Time limits for the WebSockets and event streams that this node answers itself. They expire when their clients
+    might wait in vain: the node has a fault, finds no leader, or has stopped being it. One task watches for all."""
 
-    async def follow() -> None:
-        nonlocal term, forget
-        while not is_endless():
-            await asyncio.sleep(LOOK_S)
-        with suppress(PhantomError):
-            if term.is_remote:
-                term = await next_term()
-                forget = term.watch(ended)
-                return
-        limit.reschedule(0)
+    def __init__(self) -> None:
+        self._limits: dict[asyncio.Timeout, tuple[Term, Callable[[], bool]]] = {}
+        self._task: asyncio.Task[None] | None = None
 
-    def begin_following() -> None:
-        nonlocal following
-        if not is_left:
-            following = loop.create_task(follow())
+    @asynccontextmanager
+    async def limit(self, member: Member, term: Term, is_endless: Callable[[], bool]) -> AsyncIterator[None]:
+        """Raises TimeoutError in the block only while `is_endless()`; other requests end by themselves."""
+        async with asyncio.timeout(None) as limit:
+            self._limits[limit] = term, is_endless
+            if self._task is None or self._task.done():
+                self._task = asyncio.create_task(self._watch(member))
+            try:
+                yield
+            finally:
+                self._limits.pop(limit, None)
 
-    def ended() -> None:
-        with suppress(RuntimeError):  # the loop has ended
-            loop.call_soon_threadsafe(begin_following)
+    async def _watch(self, member: Member) -> None:
+        while self._limits:
+            await asyncio.sleep(SLOW_LOOK_S)
+            is_fit = False
+            with suppress(PhantomError):
+                await term_of(member)
+                is_fit = member.is_sound
+            for limit, (term, is_endless) in list(self._limits.items()):
+                if (not is_fit or (term.is_over and not term.is_remote)) and is_endless():
+                    del self._limits[limit]
+                    limit.reschedule(0)
 
-    async with asyncio.timeout(None) as limit:
-        forget = term.watch(ended)
-        try:
-            yield
-        finally:
-            is_left = True
-            forget()
-            if following is not None:
-                following.cancel()
+    async def close(self) -> None:
+        await _cancel(self._task)
+
+
+async def term_of(member: Member) -> Term:
+    """Waits for an election. Raises NotLeader."""
+    term: Term | None = member.term
+    while term is None or term.is_over:
+        term = await asyncio.to_thread(member.require)
+    return term
+
+
+async def _cancel(task: asyncio.Task[None] | None) -> None:
+    if task is not None:
+        task.cancel()
+        await asyncio.wait((task,))

@@ -12,14 +12,16 @@ from typing import Any
 
 import httpx
 import pytest
-from websockets.exceptions import ConnectionClosed
+from websockets.exceptions import ConnectionClosed, InvalidStatus
 from websockets.sync.client import ClientConnection, connect
 from websockets.typing import Subprotocol
 
 import phantomdb
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.questions import ask, nodes_at
-from tests.support.cluster.servers import Server, are_equal, eventually, status
+from phantomdb.server.cluster.member import Member
+from tests.support.cluster.servers import Nearby, Server, are_equal, eventually, status
+from tests.support.cluster.tenants import http_of
 
 pytestmark = pytest.mark.slow
 
@@ -186,9 +188,9 @@ def test_a_transaction_is_gone_when_its_leader_returns(cluster: Cluster, isolati
 
 
 @contextmanager
-def subscribed(server: Server) -> Iterator[tuple[ClientConnection, Iterator[str]]]:
+def subscribed(http: str) -> Iterator[tuple[ClientConnection, Iterator[str]]]:
     """A WebSocket and the lines of an event stream, which have had their first results."""
-    url, query = f"{server.http}/graphql", {"query": "subscription { note { text } }"}
+    url, query = f"{http}/graphql", {"query": "subscription { note { text } }"}
     with (
         connect(url.replace("http", "ws"), subprotocols=[Subprotocol("graphql-transport-ws")], proxy=None) as socket,
         httpx.stream("POST", url, json=query, headers={"accept": "text/event-stream"}, timeout=PATIENCE_S) as stream,
@@ -209,15 +211,34 @@ def assert_sent_away(socket: ClientConnection, lines: Iterator[str]) -> None:
 
 
 def test_a_leader_that_steps_down_closes_its_websockets_and_event_streams(cluster: Cluster) -> None:
-    with subscribed(cluster.servers[0]) as (socket, lines), cluster.change("transfer"):
+    with subscribed(cluster.servers[0].http) as (socket, lines), cluster.change("transfer"):
         assert_sent_away(socket, lines)
 
 
 @pytest.mark.parametrize("how", ["transfer", "silence"])
 def test_the_websockets_and_event_streams_of_a_follower_outlive_the_leader(cluster: Cluster, how: str) -> None:
-    with subscribed(cluster.servers[2]) as (socket, lines), cluster.change(how):
+    with subscribed(cluster.servers[2].http) as (socket, lines), cluster.change(how):
         eventually(lambda: cluster.sql(2, "INSERT INTO note VALUES ('later')").status_code == 200)
         assert "later" in socket.recv(PATIENCE_S)
         assert any("later" in line for line in lines)
         socket.send(json.dumps({"id": "2", "type": "subscribe", "payload": {"query": "{ item { id } }"}}))
         assert json.loads(socket.recv(PATIENCE_S)) == {"id": "2", "type": "next", "payload": {"data": {"item": []}}}
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("why", ["it takes no commits", "it has no leader"])
+def test_a_follower_that_cannot_serve_sends_its_subscribers_away(
+    nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch, why: str
+) -> None:
+    with http_of(nodes[2]) as client:
+        client.post("/sql", json={"sql": "CREATE TABLE note (text text)"}).raise_for_status()
+        url = str(client.base_url).rstrip("/")
+        with subscribed(url) as (socket, lines):
+            if why == "it has no leader":
+                nodes.pop(0).close()
+                nodes.pop(0).close()
+            else:
+                monkeypatch.setattr(Member, "is_sound", False)
+            assert_sent_away(socket, lines)
+        with pytest.raises(InvalidStatus), subscribed(url):
+            pass
