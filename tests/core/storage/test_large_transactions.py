@@ -10,6 +10,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 import phantomdb
+from phantomdb.core._ext.storage.transactions.runs import set_file_keys
 from phantomdb.core.database import Database
 from phantomdb.core.errors import RetryableConflict, StorageError
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
@@ -268,3 +269,34 @@ def test_the_last_write_of_the_largest_key_is_read_after_a_spill(db: phantomdb.D
         transaction.kv.write({b"area-%05d" % n: bytes(60) for n in range(12_000)})
         assert transaction.kv.get(b"area-z") == b"last"
         assert list(transaction.kv.scan(b"area-y")) == [(b"area-z", b"last")]
+
+
+@pytest.mark.slow
+def test_the_last_write_of_a_key_is_read_after_a_spill_of_many_tables() -> None:
+    names = [b"%04d" % number for number in range(12)]  # each has the prefix of another table or index
+    with opened() as db, db.transaction() as txn:
+        for value in (b"first", b"last"):
+            txn.kv.write(dict.fromkeys(names, value))
+        fill(txn, range(COUNT // 2, COUNT))
+        assert {txn.kv.get(name) for name in names} == {b"last"}
+
+
+@pytest.mark.slow
+@pytest.mark.own_store("looks at the files on a disk in memory")
+def test_a_run_of_many_files_is_joined_as_one() -> None:
+    disk, before = MemoryFileSystem(), set_file_keys(500)
+    numbers = [number * 7919 % (2 * COUNT) for number in range(2 * COUNT)]
+    try:
+        with opened(disk) as db, db.transaction() as txn:
+            for number in numbers:
+                txn.kv.put(key(number), b"first")
+            assert len(runs(disk)) >= len(numbers) // 1000
+            with pytest.raises(ZeroDivisionError), txn.savepoint():
+                fill(txn, range(COUNT), b"undone")
+                raise ZeroDivisionError
+            fill(txn, range(0, 2 * COUNT, 2), b"second")
+            expected = {key(number): b"first" if number % 2 else b"second" for number in numbers}
+            assert dict(txn.kv.scan()) == expected
+            assert all(txn.kv.get(name) == value for name, value in expected.items())
+    finally:
+        set_file_keys(before)

@@ -2,7 +2,8 @@
 
 A run is written once, from a cursor in key order, and never changed. A key may have versions in several runs; the one
 with the highest sequence number wins. Eight runs of one rank are merged into one of the next, so that ten gigabytes are
-a few dozen files, and each write is copied a few times at most.
+a few dozen files, and each write is copied a few times at most. A long run has several files, since a writer holds
+all keys of its file. The number of a file's table is its place in the run.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -31,13 +32,20 @@ cdef enum:
     RUN_READAHEAD_BYTES = 131072
     JOINED_RUNS = 8
 
-cdef uint64_t MAX_RUN_BYTES = <uint64_t> 1 << 30
+cdef uint64_t MAX_FILE_BYTES = <uint64_t> 1 << 30
+cdef uint64_t file_keys = 1 << 19                            # at most
 cdef uint64_t _run_count = 0                                 # atomic; runs created by this process
 
 ctypedef struct Name:
     uint64_t pid
     uint64_t time
     uint64_t number
+
+
+def set_file_keys(uint64_t count):
+    global file_keys
+    before, file_keys = file_keys, count
+    return before
 
 
 cdef int _fail_no_memory() noexcept nogil:
@@ -66,7 +74,7 @@ cdef char *_new_path(const RunFolder *folder) noexcept nogil:
 
 
 # Writes from the source's position until its end, or until the file is full. `moved`: the result of its last move.
-cdef int _write_run(const RunFolder *folder, Cursor *source, int *moved, Run *run) noexcept nogil:
+cdef int _write_file(const RunFolder *folder, Cursor *source, int *moved, size_t place, Run *run) noexcept nogil:
     cdef TableOptions options
     cdef SstWriter *writer = NULL
     cdef TableSummary summary
@@ -78,7 +86,8 @@ cdef int _write_run(const RunFolder *folder, Cursor *source, int *moved, Run *ru
     status = sst_writer_open(folder.fs, path, &options, &writer)
     if status == OK:
         writer.is_temporary = True
-    while status >= 0 and moved[0] == 1 and sst_writer_size(writer) < MAX_RUN_BYTES:
+    while (status >= 0 and moved[0] == 1 and writer.summary.key_count < file_keys
+           and sst_writer_size(writer) < MAX_FILE_BYTES):
         status = sst_writer_add(writer, source.key, source.key_size, source.ts, source.kind, source.value,
                                 source.value_size)
         if status >= 0:
@@ -88,7 +97,7 @@ cdef int _write_run(const RunFolder *folder, Cursor *source, int *moved, Run *ru
         status = sst_writer_finish(writer, &summary)
     if status >= 0:
         run.first, run.last = summary.min_ts, summary.max_ts
-        status = table_new(folder.tables, path, 0, summary.file_size, summary.entry_count, summary.min_ts,
+        status = table_new(folder.tables, path, place, summary.file_size, summary.entry_count, summary.min_ts,
                            summary.max_ts, summary.smallest, summary.smallest_size, summary.largest,
                            summary.largest_size, 0, &run.table)
     if status >= 0:
@@ -112,7 +121,7 @@ cdef int runs_add(Runs *runs, const RunFolder *folder, Cursor *source, uint32_t 
                 status = _fail_no_memory()
                 break
             runs.runs, runs.capacity = grown, capacity
-        status = _write_run(folder, source, &moved, &runs.runs[runs.count])
+        status = _write_file(folder, source, &moved, runs.count - before, &runs.runs[runs.count])
         if status >= 0:
             runs.runs[runs.count].rank = rank
             runs.count += 1
@@ -181,7 +190,7 @@ cdef void runs_rollback(Runs *runs, uint64_t mark) noexcept nogil:
 cdef int runs_join(Runs *runs, const RunFolder *folder) noexcept nogil:
     cdef Runs tail
     cdef Cursor *source = NULL
-    cdef size_t first = runs.count, i
+    cdef size_t first = runs.count, run_count = 0, i
     cdef uint32_t rank
     cdef int status
     if runs.count == 0:
@@ -189,7 +198,8 @@ cdef int runs_join(Runs *runs, const RunFolder *folder) noexcept nogil:
     rank = runs.runs[runs.count - 1].rank
     while first and runs.runs[first - 1].rank == rank:
         first -= 1
-    if runs.count - first < JOINED_RUNS:
+        run_count += runs.runs[first].table.number == 0
+    if run_count < JOINED_RUNS:
         return OK
     tail.runs, tail.count, tail.capacity = &runs.runs[first], runs.count - first, 0
     status = runs_cursor(&tail, NULL, &source)

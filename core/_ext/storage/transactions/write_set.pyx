@@ -449,7 +449,8 @@ cdef int _forget_spilled(WriteSet *write_set) noexcept nogil:
     cdef Operation operation
     cdef Walk walk
     cdef size_t offset
-    cdef uint32_t i
+    # With too many areas the largest keys are out of date, and would hide later writes of the same keys.
+    cdef uint32_t area_count = old.area_count if old.area_count <= WRITE_SET_AREAS else 0, i
     cdef int status
     cdef bint is_kept
     write_set.payload, write_set.steps = NULL, NULL
@@ -462,7 +463,7 @@ cdef int _forget_spilled(WriteSet *write_set) noexcept nogil:
             break
         offset = operation.key - old.payload
         is_kept = operation.kind == KIND_RANGE_DELETE
-        for i in range(min(old.area_count, <uint32_t> WRITE_SET_AREAS)):
+        for i in range(area_count):
             if old.largest_size[i] and old.largest[i] == offset:
                 is_kept = True
                 write_set.largest[i] = (write_set.payload_size + 3 + varint_size(operation.key_size))
