@@ -39,7 +39,7 @@ async def health(call: Call[None]) -> Response:
 async def ready(call: Call[None]) -> Response:
     """The database is open and the server is not shutting down; a cluster node also has all that was committed before
     the call. Raises DatabaseClosed, NotLeader if it has not caught up or no leader answers, NodeUnfit if it is
-    stopping, has a bad disk or no link to the leader, or DiskFull if a single server has only its reserve left."""
+    stopping, has a bad disk or no link to the leader, or DiskFull if its disk has only the reserve left."""
     if call.service.is_closing or call.service.database.store.is_closed:
         raise DatabaseClosed
     await health(call)
@@ -48,7 +48,7 @@ async def ready(call: Call[None]) -> Response:
     reason = None if fault is None else REASONS[fault]  # without the names of files, since anybody may ask
     if member is not None and (unready := member.health.sends_clients_away):
         raise NodeUnfit(f"this node is not ready, as {unready}; send requests to the others")
-    if member is None and await asyncio.to_thread(lambda: call.service.database.store.is_disk_full):
+    if await asyncio.to_thread(lambda: call.service.database.store.is_disk_full):
         raise DiskFull("the disk is full: the server reads and removes data, but takes no more until there is room")
     await asyncio.to_thread(call.service.require, reads_anywhere=True)
     return json_response(Health("ready", fault, reason))

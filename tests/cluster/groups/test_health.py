@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import os
 from collections.abc import Callable
 from pathlib import Path
 
+import httpx
 import pytest
 from typer.testing import CliRunner
 
@@ -26,6 +28,7 @@ from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.server.cluster.metrics import ClusterMetrics
+from phantomdb.server.parts import application
 from tests.support.cluster.servers import Nearby, eventually, status
 from tests.support.cluster.sharded_nodes import ACCOUNTS, SMALL_LOG, Cluster
 
@@ -104,6 +107,24 @@ def test_data_can_only_be_removed_while_most_disks_are_full(cluster: Cluster, mo
         assert db.sql("SELECT count(*) FROM account").scalar() == 2
         full.remove(2)
         eventually(lambda: not any(map(is_refused, changes)))
+
+
+def test_no_node_is_ready_while_all_disks_are_full(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def answer(node: Nearby) -> tuple[int, str | None]:
+        transport = httpx.ASGITransport(application(node.host.database, host=node.host))
+        async with httpx.AsyncClient(transport=transport, base_url="http://localhost") as client:
+            response = await client.get("/ready")
+        return response.status_code, response.json().get("error", {}).get("code")
+
+    def all_answer(*expected: object) -> bool:
+        return all(asyncio.run(answer(node)) == expected for node in cluster.nodes.values())
+
+    monkeypatch.setattr(system_host, "free_bytes", lambda _directory: 0)
+    eventually(lambda: all(fault(cluster, number) == "disk_full" for number in cluster.nodes))
+    with monkeypatch.context() as full:
+        full.setattr(LocalStore, "is_disk_full", property(lambda _store: True))
+        eventually(lambda: all_answer(503, "disk_full"))
+    eventually(lambda: all_answer(200, None))  # they are nearly full, and still take commits
 
 
 @pytest.mark.parametrize(
