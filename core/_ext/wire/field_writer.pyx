@@ -566,23 +566,31 @@ cdef class LineFormat:
         cdef Py_ssize_t start = 0, at
         cdef char escape[4]
         memcpy(escape, b"\\000", 4)
-        for at in range(size):
-            if self.marks[<uint8_t> text[at]]:
-                checked(buffer_append(&self.line, text + start, at - start))
-                escape[1], start = self.marks[<uint8_t> text[at]], at + 1
-                checked(buffer_append(&self.line, escape, 2 if text[at] else 4))
+        while (at := self.next_marked(text, start, size)) < size:
+            checked(buffer_append(&self.line, text + start, at - start))
+            escape[1], start = self.marks[<uint8_t> text[at]], at + 1
+            checked(buffer_append(&self.line, escape, 2 if text[at] else 4))
         return checked(buffer_append(&self.line, text + start, size - start))
 
+    cdef inline Py_ssize_t next_marked(self, const char *text, Py_ssize_t at, Py_ssize_t size) noexcept:
+        """The position of the first byte from `at` on that has a mark, or `size`. It passes eight at a time."""
+        cdef const uint8_t *marks = self.marks
+        cdef const uint8_t *data = <const uint8_t *> text
+        while at + 8 <= size and not (
+                marks[data[at]] | marks[data[at + 1]] | marks[data[at + 2]] | marks[data[at + 3]]
+                | marks[data[at + 4]] | marks[data[at + 5]] | marks[data[at + 6]] | marks[data[at + 7]]):
+            at += 8
+        while at < size and not marks[data[at]]:
+            at += 1
+        return at
+
     cdef int put_cell(self, const char *text, Py_ssize_t size, bint is_quoted) except -1:
-        cdef Py_ssize_t at
         cdef bytes guarded
         if self.is_formula is not None and size and text[0] in b"=+-@\t\r" and self.is_formula(text[:size]):
             guarded = b"'" + text[:size]
             text, size = guarded, size + 1
         is_quoted |= size == len(self.null) and memcmp(text, <const char *> self.null, size) == 0
         is_quoted |= size == 2 and text[0] == c'\\' and text[1] in b".N"
-        for at in range(size):
-            is_quoted |= self.marks[<uint8_t> text[at]]
-        if is_quoted:
+        if is_quoted or self.next_marked(text, 0, size) < size:
             return put_quoted(&self.line, text, size, self.quote, self.escape)
         return checked(buffer_append(&self.line, text, size))
