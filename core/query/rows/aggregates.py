@@ -128,7 +128,10 @@ def _grouping(preparer: Preparer, node: plan.Aggregate, below: PhysicalNode) -> 
     cost = SORT_COST + ROW_COST * len(folds) + cost_of_all(subplans)
     rows = max(1.0, below.rows * GROUPED_FRACTION) if node.keys else 1.0
     cost = below.cost + below.rows * cost
-    return PhysicalNode("Aggregate", make, columns, rows, cost, [below, *subplans], details, loops=below.rows), collect
+    physical = PhysicalNode("Aggregate", make, columns, rows, cost, [below, *subplans], details, loops=below.rows)
+    if gathered := {number for call, kind, _, _ in folds if kind == KEEP for number in facts(call).columns}:
+        physical.kept = [column for column in below.columns if column.id in gathered]
+    return physical, collect
 
 
 def _inputs(assembly: Assembly, call: plan.AggregateCall) -> list[RowExpression]:

@@ -119,7 +119,7 @@ class PhysicalNode:
 
     `pair_cost` is what the vector executor would spend on comparing all pairs of rows, where this node has an index for
     a condition that no hash join answers. `loops`: how often each input but the first runs. `conditions`: some that all
-    its rows are known to meet."""
+    its rows are known to meet. `kept`: the columns of its first input whose values it holds for all rows at once."""
 
     __slots__ = (
         "asking_scans",
@@ -131,6 +131,7 @@ class PhysicalNode:
         "fixed",
         "inputs",
         "is_plain_scan",
+        "kept",
         "locks_lazily",
         "make",
         "name",
@@ -182,6 +183,7 @@ class PhysicalNode:
             self.needs_other_groups |= physical.needs_other_groups
         self.is_plain_scan = False
         self.conditions: Sequence[plan.Expression] = ()
+        self.kept: Sequence[plan.Column] = ()
         self.operator: Operator | None = None  # the operator created last
 
     def cost_of(self, row_count: float | None) -> float:

@@ -74,6 +74,7 @@ def _sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> Physi
         return below
     over = partial(_sorting, preparer, node.keys)
     physical, _ = over(below)
+    physical.kept = below.columns if row_count is None else ()
     if row_count is None or not preparer.tries_another(node, physical, row_count):
         return physical
     others = [physical]
