@@ -38,4 +38,5 @@ def shares(engine: QueryEngine) -> Iterator[Holder]:
 def collections() -> Iterator[Holder]:
     """The sorts, joins and so on of which the share "rows" consists."""
     for claim in account.claims():
-        yield Holder(claim.purpose, claim.memory_bytes, None, claim.file_bytes, claim.process_id or None)
+        if claim.memory_bytes or claim.file_bytes:
+            yield Holder(claim.purpose, claim.memory_bytes, None, claim.file_bytes, claim.process_id or None)

@@ -90,15 +90,24 @@ class Claim:
         self._is_at_work = _work_of(statement)
         self._shrink_caches = None if shrink_caches is None else weakref.WeakMethod(shrink_caches)
         self.memory_bytes = self.file_bytes = 0
+        self._most_granted = limits.shared_bytes
         key, forget = id(self), _claims.pop
         _claims[key] = weakref.ref(self, lambda _: forget(key, None))
+
+    def confine(self, memory_bytes: int, file_bytes: int, folder: str | None) -> None:
+        """Lets grow() grant no more than `memory_bytes`, and sets the limit and the folder of its files."""
+        self._most_granted, self._limits = memory_bytes, self._limits._replace(file_bytes=file_bytes, folder=folder)
+
+    def for_files(self) -> Claim:
+        """Opens another claim with the same limit and folder of files."""
+        return Claim(self.purpose, self._limits)
 
     def _of_others(self) -> int:
         return sum([claim.memory_bytes for claim in claims() if claim is not self])
 
     def grow(self, size: int) -> int:
         """Asks to hold `size` bytes in all, and returns how many it may hold now, which can be more or fewer."""
-        most = (self._limits.shared_bytes - self._of_others()) // 2
+        most = min(self._most_granted, (self._limits.shared_bytes - self._of_others()) // 2)
         if size <= most:
             self.memory_bytes = min(most, size + size // STEPS)
         return self.memory_bytes

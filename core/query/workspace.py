@@ -1,30 +1,23 @@
-"""Sorting and grouping of more rows than fit into memory: the excess is spilled to a temporary file.
+"""The limits within which a frontend holds rows, in the collections of core/_ext/rows/spilling/.
 
-    sort               rows are sorted and written in runs that fit into memory; at the end all runs are merged
-    SpillPartitions    rows are partitioned by a hash, and each part is processed by itself later
-
-    | size u32 | row | size u32 | row | ...           a piece: some rows, written and read in their order
-
-Memory and files count in the account of the process (core/memory/account.py).
+They are narrower than those of the account (core/memory/account.py), so that the rows spill before they use up the
+budget of a request. They also hold for rows that are read after their statement has returned.
 """
 
 from __future__ import annotations
 
 import heapq
-import itertools
 from collections.abc import Callable, Iterable, Iterator
-from operator import itemgetter
+from itertools import islice
 from typing import Any, TypeVar
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.spilling.holding import SpillFile
-from phantomdb.core.memory.account import Claim, Limits, claim_for
+from phantomdb.core._ext.rows.spilling.keyed import KeyedSpool
+from phantomdb.core._ext.rows.spilling.sorter import Sorter
+from phantomdb.core.memory.account import Claim, claim_for
 
 T = TypeVar("T")
-ROW_BYTES = 300  # overhead of a row in memory (objects, key), beyond twice its bytes
-READ_BYTES = 64 << 10
-FREE_BYTES = 1 << 20  # that a sort may hold however little the account has left
 FEW_ROWS = 10_000  # up to this limit, a sort keeps only the first rows in a heap
 PARTS = 16
 
@@ -36,6 +29,12 @@ class Workspace(Struct, frozen=True):
     file_bytes: int = 16 << 30
     folder: str | None = None
 
+    def claim(self, purpose: str, *, takes_memory: bool = True) -> Claim:
+        """Opens a claim for one collection. Without `takes_memory` that spills after its first megabyte."""
+        claim = claim_for(purpose)
+        claim.confine(self.memory_bytes if takes_memory else 0, self.file_bytes, self.folder)
+        return claim
+
     def sort(
         self,
         items: Iterable[T],
@@ -45,93 +44,28 @@ class Workspace(Struct, frozen=True):
         limit: int = 0,
     ) -> Iterator[T]:
         """A stable sort of the items by `key`; with a `limit`, only the first ones. The results have been packed and
-        unpacked, which must not change their keys. Raises OutOfQueryMemory if `file_bytes` is too small."""
+        unpacked. Raises OutOfQueryMemory if `file_bytes` is too small."""
         if 0 < limit <= FEW_ROWS:
             return map(unpack, map(pack, heapq.nsmallest(limit, items, key)))
-        return itertools.islice(self._sorted(items, key, pack, unpack), limit or None)
+        return map(unpack, islice(self._sorted(items, key, pack), limit or None))
 
-    def _sorted(
-        self, items: Iterable[T], key: Callable[[T], Any], pack: Callable[[T], bytes], unpack: Callable[[bytes], T]
-    ) -> Iterator[T]:
-        rows: list[tuple[object, bytes]] = []
-        runs: list[Iterator[T]] = []
-        file: TemporaryRows | None = None
-        size, claim = 0, claim_for("sort")
+    def _sorted(self, items: Iterable[T], key: Callable[[T], Any], pack: Callable[[T], bytes]) -> Iterator[bytes]:
+        sorter: Sorter[bytes] = Sorter([(False, False)], "sort", self.claim("sort"))
         for item in items:
-            row = pack(item)
-            rows.append((key(item), row))
-            size += ROW_BYTES + 2 * len(row)
-            if size > self.memory_bytes or (size > max(FREE_BYTES, claim.memory_bytes) and size > claim.grow(size)):
-                file = file or TemporaryRows(self)
-                runs.append(map(unpack, file.read(file.write(_in_order(rows)))))
-                size = 0
-        last = map(unpack, _in_order(rows))
-        yield from heapq.merge(*runs, last, key=key) if runs else last
-
-
-def _in_order(rows: list[tuple[object, bytes]]) -> Iterator[bytes]:
-    """Yields the rows in key order, removing each from the list to free its memory."""
-    rows.sort(key=itemgetter(0))
-    rows.reverse()
-    while rows:
-        yield rows.pop()[1]
-
-
-class TemporaryRows:
-    """A file of pieces."""
-
-    def __init__(self, workspace: Workspace) -> None:
-        limits = Limits(0, 0, workspace.file_bytes, workspace.folder)
-        self._file, self._size = SpillFile(Claim("stored rows", limits)), 0
-
-    def write(self, rows: Iterable[bytes]) -> tuple[int, int]:
-        """Appends the rows as one piece, and returns its (start, stop) offsets."""
-        start = self._size
-        for row in rows:
-            self._file.append(len(row).to_bytes(4, "little"))
-            self._size = self._file.append(row)
-        return start, self._size
-
-    def read(self, piece: tuple[int, int]) -> Iterator[bytes]:
-        position, stop = piece
-        data, at = b"", 0
-        while at < len(data) or position < stop:
-            needed = 4 if len(data) - at < 4 else 4 + int.from_bytes(data[at : at + 4], "little")
-            if len(data) - at < needed:
-                more = self._file.read(position, min(position + max(READ_BYTES, needed), stop))
-                position += len(more)
-                data, at = data[at:] + more, 0
-                continue
-            yield data[at + 4 : at + needed]
-            at += needed
+            sorter.add([key(item)], pack(item))
+        yield from sorter
 
 
 class SpillPartitions:
-    """Rows on disk, partitioned by a hash. Rows with the same hash are in the same part, in their original order."""
+    """Rows partitioned by a hash, for the plug-ins of earlier releases. Rows with the same hash are in the same part,
+    in their original order."""
 
     def __init__(self, workspace: Workspace) -> None:
-        self._file = TemporaryRows(workspace)
-        self._most_bytes = max(READ_BYTES, workspace.memory_bytes // 4) // PARTS
-        self._buffers: list[list[bytes]] = [[] for _ in range(PARTS)]
-        self._sizes = [0] * PARTS
-        self._pieces: list[list[tuple[int, int]]] = [[] for _ in range(PARTS)]
+        self._rows: KeyedSpool[int, bytes] = KeyedSpool("groups", workspace.claim("groups", takes_memory=False))
 
     def add(self, hash_: int, row: bytes) -> None:
-        part = hash_ % PARTS
-        self._buffers[part].append(row)
-        self._sizes[part] += len(row)
-        if self._sizes[part] > self._most_bytes:
-            self._write(part)
-
-    def _write(self, part: int) -> None:
-        if self._buffers[part]:
-            self._pieces[part].append(self._file.write(self._buffers[part]))
-        self._buffers[part], self._sizes[part] = [], 0
+        self._rows.append(hash_ % PARTS, row)
 
     def parts(self) -> Iterator[Iterator[bytes]]:
         """The rows of each part in turn. No row may be added afterwards."""
-        for part in range(PARTS):
-            self._write(part)
-        for pieces in self._pieces:
-            if pieces:
-                yield itertools.chain.from_iterable(map(self._file.read, pieces))
+        return (self._rows[part] for part in range(PARTS) if part in self._rows)

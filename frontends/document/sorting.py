@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from phantomdb.core._ext.rows.spilling.holding import size_of
 from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, FailedToParse
@@ -36,6 +37,13 @@ class Descending:
         return isinstance(other, Descending) and bool(other.key == self.key)
 
     __hash__ = None  # type: ignore[assignment]
+
+    def __sizeof__(self) -> int:
+        return object.__sizeof__(self) + size_of(self.key)
+
+    def spilled_as(self) -> tuple[object, tuple[object]]:
+        """For the temporary files of a sort: core/_ext/rows/spilling/codec.pyx."""
+        return Descending, (self.key,)
 
 
 def direction(value: object) -> int:

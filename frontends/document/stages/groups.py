@@ -11,7 +11,6 @@ from phantomdb.core._ext.rows.spilling.holding import size_of
 from phantomdb.core._ext.rows.spilling.keyed import KeyCounts, KeyedSpool
 from phantomdb.core._ext.rows.spilling.sorter import Sorter
 from phantomdb.core._ext.rows.spilling.spool import spooled
-from phantomdb.core.query.workspace import SpillPartitions
 from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.expressions.accumulator_states import Count, Deviation, First, State, Sum
 from phantomdb.frontends.document.expressions.base import fail
@@ -22,7 +21,7 @@ from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, 
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
 
 GROUP_BYTES = 400  # estimate for a group, and for each of its accumulators
-MOST_DEPTH = 8  # of parts that are split again
+FREE_BYTES = 1 << 20  # that the groups may take however little the account has left
 
 
 class Gatherer:
@@ -80,32 +79,35 @@ def group_stage(argument: object, context: Context) -> Stage:
     group_by = compile_evaluate(_with_null(argument["_id"]), context.variables)
     gatherer = Gatherer({name: item for name, item in argument.items() if name != "_id"}, context)
 
-    least_bytes, most_bytes = GROUP_BYTES * (1 + len(gatherer.accumulators)), context.workspace.memory_bytes
+    least_bytes, workspace = GROUP_BYTES * (1 + len(gatherer.accumulators)), context.workspace
     pack, unpack = context.packing
 
-    def run(documents: Iterable[Document], depth: int = 0) -> Iterator[Document]:
-        """Computes the groups that fit into memory, and writes the documents of all others to parts on disk."""
+    def run(documents: Iterable[Document]) -> Iterator[Document]:
+        """Computes the groups that fit into memory. The documents of all others wait in files, and their groups are
+        then computed one at a time."""
         groups: dict[OrderKey, tuple[object, list[State]]] = {}
-        spilled: SpillPartitions | None = None
-        size = 0
+        later: KeyedSpool[OrderKey, tuple[object, bytes]] | None = None
+        size, claim = 0, workspace.claim("groups")
         for document in documents:
             value = evaluated(group_by, document, context)
             key = order_key(value)
-            group = groups.get(key)
-            if group is None:
-                if size > most_bytes and depth < MOST_DEPTH:
-                    spilled = spilled or SpillPartitions(context.workspace)
-                    spilled.add(hash((depth, key)), pack(document))
+            if (group := groups.get(key)) is None:
+                if later is not None:
+                    later.append(key, (value, pack(document)))
                     continue
                 group = groups[key] = (value, gatherer.start())
-                gatherer.add(group[1], document)
                 size += least_bytes + size_of(value) + (size_of(document) if gatherer.keeps_values else 0)
-            else:
-                gatherer.add(group[1], document)
+                if size > max(FREE_BYTES, claim.memory_bytes) and size > claim.grow(size):
+                    later = KeyedSpool("groups", workspace.claim("groups", takes_memory=False))
+            gatherer.add(group[1], document)
         for key in list(groups):
             yield gatherer.result(*groups.pop(key))
-        for part in spilled.parts() if spilled is not None else ():
-            yield from run(map(unpack, part), depth + 1)
+        claim.release()
+        for _, rows in later.items() if later is not None else ():
+            first, states = next(rows), gatherer.start()
+            for _, packed in chain([first], rows):
+                gatherer.add(states, unpack(packed))
+            yield gatherer.result(first[0], states)
 
     def run_in_turn(documents: Iterable[Document]) -> Iterator[Document]:
         """Puts the values of all groups aside, and then computes one group at a time."""

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import tracemalloc
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -12,12 +14,22 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import phantomdb
+from phantomdb.core._ext.rows.spilling.holding import set_free_bytes
 from phantomdb.core.errors.statements import OutOfQueryMemory
 from phantomdb.core.query.workspace import PARTS, SpillPartitions, Workspace
 
 pytestmark = pytest.mark.slow
 
 ITEMS = st.lists(st.tuples(st.integers(0, 3), st.binary(max_size=9)))
+
+
+@contextmanager
+def nothing_free() -> Iterator[None]:
+    before = set_free_bytes(0)
+    try:
+        yield
+    finally:
+        set_free_bytes(before)
 
 
 def pack(item: tuple[int, bytes]) -> bytes:
@@ -31,21 +43,24 @@ def unpack(data: bytes) -> tuple[int, bytes]:
 @given(ITEMS, st.sampled_from([0, 500, 2000, 1 << 20]), st.sampled_from([0, 2, 10_001]))
 def test_an_external_sort_equals_pythons(items: list[tuple[int, bytes]], memory_bytes: int, limit: int) -> None:
     """With runs of any length; equal ones stay in their order."""
-    found = Workspace(memory_bytes).sort(items, lambda item: item[0], pack, unpack, limit)
-    assert list(found) == sorted(items, key=lambda item: item[0])[: limit or None]
+    with nothing_free():
+        found = list(Workspace(memory_bytes).sort(items, lambda item: item[0], pack, unpack, limit))
+    assert found == sorted(items, key=lambda item: item[0])[: limit or None]
 
 
 @given(st.lists(st.tuples(st.integers(0, 40), st.binary(max_size=90_000)), max_size=20))
 def test_spilled_rows_come_back_in_parts(rows: list[tuple[int, bytes]]) -> None:
     spilled = SpillPartitions(Workspace(0))
-    for number, row in rows:
-        spilled.add(number, row)
+    with nothing_free():
+        for number, row in rows:
+            spilled.add(number, row)
     parts = [[row for number, row in rows if number % PARTS == part] for part in range(PARTS)]
     assert [list(part) for part in spilled.parts()] == [part for part in parts if part]
 
 
+@nothing_free()
 def test_spill_files_are_unlisted_and_refused_beyond_their_limit(tmp_path: Path) -> None:
-    workspace = Workspace(1000, 50_000, str(tmp_path))
+    workspace = Workspace(5000, 50_000, str(tmp_path))
     found = workspace.sort([(number % 7, b"x" * 100) for number in range(300)], lambda item: item[0], pack, unpack)
     assert next(found)[0] == 0
     assert not os.listdir(tmp_path)
@@ -68,13 +83,13 @@ def many(tmp_path: Path) -> Any:
         yield many
 
 
-@pytest.mark.parametrize("way", ["find", "aggregate"])
+@pytest.mark.parametrize("way", ["find", "find by long keys", "aggregate"])
 def test_documents_are_sorted_in_bounded_memory(many: Any, way: str) -> None:
     tracemalloc.start()
     try:
         found = (
-            many.find().sort("place", -1)
-            if way == "find"
+            many.find().sort([("place", -1)] if way == "find" else [("place", -1), ("text", -1)])
+            if way != "aggregate"
             else many.aggregate([{"$set": {"more": 1}}, {"$sort": {"place": -1}}])
         )
         assert [document["place"] for document in found if len(document["text"]) == 5000] == [*range(5999, -1, -1)]
@@ -84,11 +99,15 @@ def test_documents_are_sorted_in_bounded_memory(many: Any, way: str) -> None:
     assert most < 12 << 20
 
 
-def test_groups_are_made_in_bounded_memory(many: Any) -> None:
+@pytest.mark.parametrize("accumulator", ["$push", "$first"])
+def test_groups_are_made_in_bounded_memory(many: Any, accumulator: str) -> None:
+    """In the order of their first documents, however many of them spill."""
     tracemalloc.start()
     try:
-        found = many.aggregate([{"$group": {"_id": "$text", "places": {"$push": "$place"}}}])
-        assert sum(document["places"][0] for document in found) == sum(range(6000))
+        key = {"$toLower": {"$concat": ["$text", {"$toString": {"$rand": {}}}]}}  # keeps it from the vector executor
+        found = many.aggregate([{"$group": {"_id": key, "ids": {accumulator: "$_id"}}}])
+        expected = [[number] if accumulator == "$push" else number for number in range(6000)]
+        assert [document["ids"] for document in found] == expected
         _, most = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()

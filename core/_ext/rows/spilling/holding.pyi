@@ -11,9 +11,10 @@ def set_free_bytes(size: int) -> int:
     """Changes what a collection may hold without asking, so that tests spill few rows. Returns the size before."""
 
 class Holding:
-    """The base of the collections. `purpose` names one in pg_stat_memory and in errors."""
+    """The base of the collections. `purpose` names one in pg_stat_memory and in errors. Without a `claim` it opens
+    one for the running statement."""
 
-    def __init__(self, purpose: str) -> None: ...
+    def __init__(self, purpose: str, claim: Claim | None = None) -> None: ...
 
 @final
 class SpillFile:

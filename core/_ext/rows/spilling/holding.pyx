@@ -84,8 +84,8 @@ cdef Py_ssize_t measured_parts(object value, int depth) except -1:
 cdef class Holding:
     """The base of the collections. What it was granted returns to the budget when it is freed."""
 
-    def __init__(self, str purpose not None):
-        self.purpose = purpose
+    def __init__(self, str purpose not None, claim=None):
+        self.purpose, self.claim = purpose, claim
 
     cdef bint take(self, Py_ssize_t size) except -1:
         self.used += size
@@ -133,13 +133,11 @@ cdef class SpillFile:
 
     cpdef int64_t append(self, bytes data) except -1:
         self.count(self.written + len(self.pending) + len(data))
-        self.pending += data
-        if len(self.pending) >= WRITTEN_BYTES:
-            try:
-                self.flush()
-            except BaseException:    # the transaction may go on with what the file had
-                del self.pending[len(self.pending) - len(data):]
-                raise
+        if len(self.pending) + len(data) < WRITTEN_BYTES:
+            self.pending += data
+        else:
+            self.flush()
+            write_all(self, data, len(data))
         return self.written + len(self.pending)
 
     cdef int count(self, int64_t size) except -1:
@@ -151,19 +149,8 @@ cdef class SpillFile:
         return 0
 
     cdef int flush(self) except -1:
-        cdef const char *data = PyByteArray_AS_STRING(self.pending)
-        cdef Py_ssize_t size = len(self.pending), done = 0, count = 0
-        cdef int error = 0
-        with nogil:
-            while done < size and not error:
-                count = pwrite(self.descriptor, data + done, size - done, self.written + done)
-                if count >= 0:
-                    done += count
-                elif errno != EINTR:
-                    error = errno
-        if error:
-            raise self.claim.file_error(error)
-        self.written, self.pending = self.written + size, bytearray()
+        write_all(self, PyByteArray_AS_STRING(self.pending), len(self.pending))
+        self.pending = bytearray()
         return 0
 
     cpdef bytes read(self, int64_t start, int64_t stop):
@@ -205,6 +192,25 @@ cdef class SpillFile:
             munmap(self.mapping, self.mapped_size)
         self.mapping, self.mapped_size = mapping, size
         return mapping
+
+
+cdef int write_all(SpillFile file, const char *data, Py_ssize_t size) except -1:
+    """After an error the file has what it had before, so that the transaction may go on."""
+    cdef Py_ssize_t done = 0, count = 0
+    cdef int error = 0
+    if size == 0:
+        return 0
+    with nogil:
+        while done < size and not error:
+            count = pwrite(file.descriptor, data + done, size - done, file.written + done)
+            if count >= 0:
+                done += count
+            elif errno != EINTR:
+                error = errno
+    if error:
+        raise file.claim.file_error(error)
+    file.written += size
+    return 0
 
 
 cdef int read_all(int descriptor, char *target, Py_ssize_t size, int64_t start) noexcept nogil:

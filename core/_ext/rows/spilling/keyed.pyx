@@ -116,8 +116,8 @@ cdef class DiskTable:
 cdef class KeyedSpool(Holding):
     """The rows of each key, as a hash join needs them."""
 
-    def __init__(self, str purpose not None):
-        self.purpose, self.table = purpose, {}
+    def __init__(self, str purpose not None, claim=None):
+        self.purpose, self.claim, self.table = purpose, claim, {}
 
     cdef int add(self, object key, object row) except -1:
         cdef Py_ssize_t size

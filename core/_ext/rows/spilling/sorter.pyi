@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from typing import Generic, TypeVar, final
 
 from phantomdb.core._ext.rows.spilling.holding import Holding
+from phantomdb.core.memory.account import Claim
 
 _T = TypeVar("_T")
 
@@ -12,7 +13,7 @@ class Sorter(Holding, Generic[_T]):
     """Sorts rows by their keys. Those with equal keys keep their order. `directions`: (is_descending, nulls_first) of
     each key."""
 
-    def __init__(self, directions: list[tuple[bool, bool]], purpose: str) -> None: ...
+    def __init__(self, directions: list[tuple[bool, bool]], purpose: str, claim: Claim | None = None) -> None: ...
     def add(self, keys: list[object], row: _T) -> int:
         """Raises OutOfQueryMemory if the temporary files have no room."""
 

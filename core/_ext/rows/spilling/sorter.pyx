@@ -36,8 +36,9 @@ cdef bint precedes(list one, list other, list directions) except -1:
 cdef class Sorter(Holding):
     """Sorts rows by their keys. Those with equal keys keep their order."""
 
-    def __init__(self, list directions not None, str purpose not None):
-        self.directions, self.purpose, self.rows, self.columns = directions, purpose, [], [[] for _ in directions]
+    def __init__(self, list directions not None, str purpose not None, claim=None):
+        self.directions, self.purpose, self.claim = directions, purpose, claim
+        self.rows, self.columns = [], [[] for _ in directions]
 
     cpdef int add(self, list keys, object row) except -1:
         cdef Py_ssize_t size = ROW_BYTES + size_of(row), i
@@ -75,7 +76,7 @@ cdef class Sorter(Holding):
     cdef int write_run(self) except -1:
         cdef Py_ssize_t number
         if self.spool is None:
-            self.spool, self.ends = on_disk(self.purpose), [0]
+            self.spool, self.ends = on_disk(self), [0]
         for number in self.order():
             self.spool.append(([(<list> values)[number] for values in self.columns], self.rows[number]))
         self.ends.append(self.spool.count())
@@ -93,7 +94,7 @@ cdef class Sorter(Holding):
         self.write_run()
         self.release()
         while len(self.ends) > MERGED_RUNS + 1:
-            longer, ends = on_disk(self.purpose), [0]
+            longer, ends = on_disk(self), [0]
             for first in range(0, len(self.ends) - 1, MERGED_RUNS):
                 for item in _merged(self.spool, self.ends[first:first + MERGED_RUNS + 1], self.directions, True):
                     longer.append(item)
@@ -105,8 +106,9 @@ cdef class Sorter(Holding):
         yield from self.finished()
 
 
-cdef Spool on_disk(str purpose):
-    cdef Spool spool = new_spool(purpose)
+cdef Spool on_disk(Sorter sorter):
+    cdef Spool spool = new_spool(sorter.purpose)
+    spool.claim = sorter.claim.for_files()
     spool.spill()
     return spool
 

@@ -33,8 +33,8 @@ def spooled(rows, str purpose not None):
 cdef class Spool(Holding):
     """Rows in the order in which they were appended."""
 
-    def __init__(self, str purpose not None):
-        self.purpose, self.rows = purpose, []
+    def __init__(self, str purpose not None, claim=None):
+        self.purpose, self.claim, self.rows = purpose, claim, []
 
     cpdef int append(self, object row) except -1:
         self.rows.append(row)

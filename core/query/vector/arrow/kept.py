@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query.workspace import TemporaryRows, Workspace
+from phantomdb.core._ext.rows.spilling.holding import SpillFile
+from phantomdb.core.query.workspace import Workspace
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -17,8 +19,8 @@ class KeptBatches:
     def __init__(self, schema: pa.Schema, workspace: Workspace) -> None:
         self._schema, self._workspace, self._room = schema, workspace, workspace.memory_bytes
         self._batches: list[pa.RecordBatch] = []
-        self._file: TemporaryRows | None = None
-        self._pieces: list[tuple[int, int]] = []
+        self._file: SpillFile | None = None
+        self._offsets = [0]  # of the batches in the file, and of its end
         self.row_count = 0
 
     def add(self, batch: pa.RecordBatch) -> None:
@@ -28,14 +30,13 @@ class KeptBatches:
         if self._room >= 0:
             self._batches.append(batch)
             return
-        self._file = self._file or TemporaryRows(self._workspace)
-        self._pieces.append(self._file.write([batch.serialize().to_pybytes()]))
+        self._file = self._file or SpillFile(self._workspace.claim("stored rows"))
+        self._offsets.append(self._file.append(batch.serialize().to_pybytes()))
 
     def __iter__(self) -> Iterator[pa.RecordBatch]:
         import pyarrow as pa
 
         yield from self._batches
-        for piece in self._pieces:
+        for start, stop in pairwise(self._offsets):
             assert self._file is not None
-            for data in self._file.read(piece):
-                yield pa.ipc.read_record_batch(pa.py_buffer(data), self._schema)
+            yield pa.ipc.read_record_batch(pa.py_buffer(self._file.read(start, stop)), self._schema)
