@@ -126,6 +126,32 @@ def test_a_first_run_and_a_fast_statement_that_gives_up_are_counted(db: phantomd
     assert db.stats()["slow_paths"]["sql_first_run"] == before + 1
 
 
+def test_the_first_call_of_a_collection_object_takes_the_fast_path(db: phantomdb.Database) -> None:
+    def calls(owner: Any) -> None:
+        owner["note"].insert_one({"_id": 9})
+        assert owner["note"].update_one({"_id": 9}, {"$set": {"text": "b"}}).modified_count == 1
+        assert owner["note"].find_one({"_id": 9}) == {"_id": 9, "text": "b"}
+        assert owner["note"].delete_one({"_id": 9}).deleted_count == 1
+
+    assert missed(db, lambda: calls(db)) == {}
+    with db.transaction() as txn:
+        assert missed(db, lambda: calls(txn)) == {}
+
+
+def test_a_new_collection_object_finds_the_collection_of_its_own_session(db: phantomdb.Database) -> None:
+    db.sql("CREATE SCHEMA other; CREATE COLLECTION other.note; INSERT INTO other.note (_id, text) VALUES (1, 'other')")
+    public = db["note"].find_one({"_id": 1})
+    with db.session() as moved:
+        moved.sql("SET search_path = other")
+        for _ in range(2):
+            assert moved["note"].find_one({"_id": 1}) == {"_id": 1, "text": "other"}
+            assert db["note"].find_one({"_id": 1}) == public
+    with db.transaction() as txn:
+        txn.sql("DROP TABLE note")
+        assert txn["note"].find_one({"_id": 1}) is None
+    assert db["note"].find_one({"_id": 1}) is None
+
+
 def test_documents_and_graphql_count_their_slower_ways(db: phantomdb.Database) -> None:
     notes, wares = db.collection("note"), db.collection("ware")
     assert missed(db, lambda: notes.find_one({"text": "a"})) == {"document_filter": 1}

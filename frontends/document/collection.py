@@ -169,7 +169,7 @@ class Collection:
             raise TypeError("documents must be a non-empty list")
         inserts = [Insert(document, not bypass_document_validation) for document in added]
         core = self._runner.session(session)
-        if self._runner.fast is None and core.rows is None and len(added) >= MANY:
+        if self._runner.look(session) is None and core.rows is None and len(added) >= MANY:
             self._runner.prepare_fast(core)
         fast = self._runner.fast
         if fast is not None and fast.documents.validator is None:
@@ -192,8 +192,7 @@ class Collection:
     def find_one(self, filter: object = None, *arguments: object, **named: Any) -> Document | None:
         """The first document that matches, or None. A filter that is not a mapping is an _id."""
         wanted = filter if filter is None or isinstance(filter, (dict, Mapping)) else {ID: filter}
-        fast = self._runner.fast
-        if fast is not None and wanted and not arguments and not named:
+        if wanted and not arguments and not named and (fast := self._runner.fast or self._runner.look()):
             session = self._runner.session(None)
             if (document := fast.find_by_id(session, wanted)) is not STALE:
                 return document  # type: ignore[no-any-return]
@@ -390,7 +389,7 @@ class Collection:
         sort: SortArgument | None = None,
         comment: object = None,
     ) -> UpdateResult:
-        fast = self._runner.fast
+        fast = self._runner.fast or self._runner.look(session)
         if fast is not None and filter and not (upsert or collation or array_filters or hint or session):
             change = fast_update(update)
             if (
@@ -608,7 +607,7 @@ class Collection:
         let: Mapping[str, object] | None = None,
         comment: object = None,
     ) -> DeleteResult:
-        fast = self._runner.fast
+        fast = self._runner.fast or self._runner.look(session)
         if (
             fast is not None
             and filter

@@ -278,6 +278,7 @@ class Cursor:
     def _run(self) -> Iterator[Document]:
         projection, skipped, sort = self._projection, self._skip, self._sort or ()
         filter_, runner = self._filter, self.collection._runner
+        runner.look(self._session)
         runner.missed(runner.session(self._session), "document_filter")
         try:
             reading = runner.read(self._session, self._max_time_ms)

@@ -19,6 +19,7 @@ from phantomdb.core.indexes.keys import OrderedKeys
 from phantomdb.core.query.fast.statements import direct_run
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables.collections import with_old_times
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.frontends.document.calls.limits import check_of
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 _ADMIN = Role.ADMIN
 FEW = 100  # documents that one call reads
+CACHED = 256  # fast paths; each keeps a catalog
 EXACT = 1 << 53  # from here on numbers in an index may be rounded
 
 
@@ -63,11 +65,16 @@ class FastCollection:
 
     @classmethod
     def of(cls, session: Session, catalog: Catalog, name: str, table: Table) -> FastCollection | None:
-        """The fast path of a collection; None: it has none."""
-        documents = document_table(session.engine, table)
+        """The fast path of a collection, which all sessions share; None: it has none."""
+        engine = session.engine
+        cache = engine.shared(_FastCollections)
+        if (fast := cache.get(table.id)) is not None and fast.is_for(catalog):
+            return fast
+        documents = document_table(engine, table)
         if documents.plain is None or documents.locale or catalog.referencing(table.id):
             return None
-        return cls(catalog, name, documents, DocumentWriter(rules_of(session.engine.tables.layouts, catalog, table.id)))
+        writer = DocumentWriter(rules_of(engine.tables.layouts, catalog, table.id))
+        return cache.put(table.id, cls(catalog, name, documents, writer))
 
     def is_for(self, catalog: Catalog) -> bool:
         return catalog.version == self._direct.catalog.version
@@ -212,3 +219,10 @@ class FastCollection:
             return None
         store = session.engine.store
         return begin_fenced(store.engine, False, store.transaction_bytes, self.version_row, self._direct.fences[0])
+
+
+class _FastCollections(Bounded[int, FastCollection]):
+    """By the id of the table."""
+
+    def __init__(self) -> None:
+        super().__init__(CACHED)

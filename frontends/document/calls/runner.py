@@ -8,11 +8,12 @@ runner.define(session, lambda core, rows, table: ...)    changes the collection 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.row_reader import STALE
+from phantomdb.core.errors import PhantomError
 from phantomdb.core.roles import Role
 from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.calls.limits import check_of
@@ -100,13 +101,13 @@ class Reading:
 class CollectionRunner:
     """The runner of one collection. All threads may share it."""
 
-    __slots__ = ("_obstacle", "fast", "name", "session")
+    __slots__ = ("_has_looked", "fast", "name", "session")
 
     def __init__(self, name: str, session: Callable[[Transaction | None], Session]) -> None:
         """`session` returns the session in which a call runs, given the call's transaction or None."""
         self.name, self.session = name, session
         self.fast: FastCollection | None = None  # for the catalog that a call saw last
-        self._obstacle: Reason = "document_first_call"  # why there is none
+        self._has_looked = False
 
     # ---------------------------------------------------------------- reading
 
@@ -114,7 +115,7 @@ class CollectionRunner:
         """Opens the documents for reading. Raises CommandNotSupportedOnView for a view, over which the caller has to
         run a pipeline instead."""
         core = self.session(transaction)
-        rows, fast = core.transaction_state.rows, self.fast
+        rows, fast = core.transaction_state.rows, self.fast or self.look(transaction)
         snapshot: KeyTransaction | TransactionCore | None = None
         documents: Documents
         if rows is None and fast is not None and (plain := fast.snapshot(core)) is not None:
@@ -155,9 +156,9 @@ class CollectionRunner:
 
     def find_few(self, filter_: Mapping[str, Any] | None) -> list[Document] | None:
         """The documents for {path: value}, if an index finds few. None: take the general path."""
-        if not filter_ or self.fast is None:
+        if not filter_ or (fast := self.fast or self.look()) is None:
             return None
-        documents = self.fast.find_by_index(self.session(None), filter_)
+        documents = fast.find_by_index(self.session(None), filter_)
         return None if documents is STALE else documents
 
     # ---------------------------------------------------------------- writing
@@ -167,7 +168,7 @@ class CollectionRunner:
     ) -> T | None:
         """Runs `work` and returns its result. None: the collection does not exist, and `creates` is false."""
         core = self.session(transaction)
-        fast = self.fast
+        fast = self.fast or self.look(transaction)
         if fast is not None and (results := fast.write(core, work)) is not None:
             return results[0]
         self.missed(core, "document_gave_up")
@@ -214,6 +215,17 @@ class CollectionRunner:
 
     # ---------------------------------------------------------------- the fast path
 
+    def look(self, transaction: Transaction | None = None) -> FastCollection | None:
+        """Finds the fast path for the first call, since programs write `db["item"].find_one()`. It reads nothing: the
+        path itself notices if the catalog is a later one."""
+        if not self._has_looked:
+            core = self.session(transaction)
+            self._has_looked, catalog = True, core.engine.tables.catalogs.last_seen
+            with suppress(PhantomError):  # the general path reports it
+                if (table := find(core, catalog, self.name)) is not None:
+                    self._learn(core, catalog, table)
+        return self.fast
+
     def prepare_fast(self, core: Session) -> None:
         """Creates the collection before the first of many documents, so that they can take the fast path."""
         if find(core, core.catalog, self.name) is None:
@@ -230,9 +242,9 @@ class CollectionRunner:
 
     def missed(self, core: Session, reason: Reason) -> None:
         """Counts a call on the general path; `reason` holds if the collection has a fast one."""
-        core.engine.shortcuts.missed(reason if self.fast is not None else self._obstacle)
+        core.engine.shortcuts.missed(reason if self.fast is not None else "document_table")
 
     def _learn(self, core: Session, catalog: Catalog, table: Table) -> None:
         fast = self.fast
         if core.engine.shortcuts.are_on and (fast is None or fast.table != table.id or not fast.is_for(catalog)):
-            self.fast, self._obstacle = FastCollection.of(core, catalog, self.name, table), "document_table"
+            self.fast = FastCollection.of(core, catalog, self.name, table)

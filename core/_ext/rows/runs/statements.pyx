@@ -199,6 +199,8 @@ cdef class DirectRun(RunCounter):
         role = values.get("session_replication_role") if values else None
         if not session.identity.may_write or (role is not None and role == "replica"):
             return None
+        if (request := session.within) is not None and request.is_cancelled:
+            return None
         if rows is not None:
             return self.applied_within(session, rows, apply, parameters)
         if session.temporary.at_commit or (values and session.transaction_state.is_declared_read_only):
