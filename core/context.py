@@ -18,7 +18,6 @@ from phantomdb.core._ext.rows.call_checks import use as use  # noqa: PLC0414
 from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.errors.statements import NotInThatState, UndefinedObject
 from phantomdb.core.roles import AnyRole, Role
-from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.clock import utc_now
 from phantomdb.core.values.time_zones import zone_named
@@ -159,7 +158,7 @@ class StatementContext(Struct, frozen=True):
     cancellation: Cancellation | None = None
     caller: tuple[Any, Any] | None = None  # session and rows, for core/activity/
     functions: ProgramFunctions | None = None  # None: the program has registered none
-    allowed_format: Callable[[], int] | None = None  # of the store; None: the newest
+    has_older_nodes: bool = False  # an upgrade of the cluster is not finalized, so plans must avoid the new types
     thread: int = field(default_factory=get_ident)  # that runs the statement, and alone may use `caller`
     styles: Styles | None = None  # by which texts are read; None: the defaults
 
@@ -178,11 +177,6 @@ class StatementContext(Struct, frozen=True):
         """Whether the setting search_path names pg_temp. `search_path` has it in any case, once it has objects."""
         setting = None if self.configuration is None else self.configuration.show("search_path")
         return "pg_temp" in self.search_path and "pg_temp" in (setting or "").lower()
-
-    @property
-    def has_older_nodes(self) -> bool:
-        """Whether an upgrade of the cluster is not finalized, so that plans must avoid the new types."""
-        return self.allowed_format is not None and self.allowed_format() < FORMAT_OF_TYPES
 
     @property
     def zone(self) -> datetime.tzinfo:

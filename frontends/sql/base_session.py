@@ -393,7 +393,7 @@ class BaseSqlSession(ABC):
                 catalog=names.catalog,
                 role=self.session.identity.role,
                 functions=self.session.engine.functions,
-                allowed_format=self.session.engine.store.allowed_format,
+                has_older_nodes=self.session.engine.has_older_nodes,
             )
         )
 

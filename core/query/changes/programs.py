@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
 from msgspec import Struct
 
@@ -135,7 +135,8 @@ class ChangeProgram(Struct, frozen=True):
         VALUES. `run_query` is for policies; for `unfinished` see RowChange.run(). After an error the caller rolls back
         to a mark."""
         checks = self._checks(tail, run_query)
-        return self.change.run(core, rows, self.shaped(source, tail), tail, checks, unfinished, self.is_interleaved)
+        given = cast("RowTransaction", rows)  # only a RowChange runs directly, and that does without
+        return self.change.run(core, given, self.shaped(source, tail), tail, checks, unfinished, self.is_interleaved)
 
     def run_many(self, rows: RowTransaction, parameters: Sequence[Sequence[object]]) -> int:
         """Runs an INSERT that `takes_many` for all rows of parameters as one statement."""

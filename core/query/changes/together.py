@@ -39,7 +39,7 @@ class Changes:
         """Returns the rows of `query`. Then the changes in WITH that it has not read are run, the last one first, as in
         PostgreSQL. Foreign keys, their actions and AFTER triggers wait for all changes."""
         self.earlier.begin(core)
-        self.core, self._rules = core, None
+        self.core = core
         try:
             result = query(frame)
             for _, complete in reversed(self.in_with):
@@ -49,6 +49,7 @@ class Changes:
             return result
         finally:
             del self.core
+            self._rules = None
             if not self.unfinished.is_empty():
                 self.unfinished = Unfinished()
 

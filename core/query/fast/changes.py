@@ -16,7 +16,7 @@ from phantomdb.core._ext.rows.runs.changes import ScanChange, ValuesChange
 from phantomdb.core._ext.rows.work_limit import is_inline
 from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import CONTEXT, LOCKS, PARAMETER, facts
+from phantomdb.core.plans.facts import CONTEXT, LOCKS, PARAMETER, facts, traits_of
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.changes.as_query import as_query, is_plain
 from phantomdb.core.query.changes.compile import compile_change
@@ -95,7 +95,7 @@ def _prepare_plan(result: Prepared, query: plan.Query, queries: PreparedQueries)
     direct.apply = partial(_run_plan, prepared, fits, MOST_COST, engine.tables.sequences, counts)
     direct.query, direct.fits, direct.written = prepared, fits, tuple({program.table for program in programs})
     direct.takes_numbers = any(writer.takes_numbers for writer in writers)
-    result.needs_context = any(facts(part).traits & CONTEXT for part in (root, *stored))
+    result.needs_context = bool(traits_of((root, *stored)) & CONTEXT)
 
 
 def _run_plan(

@@ -271,7 +271,10 @@ class Prepared:
         thread. Outside a transaction, `session.commits` must take the commit of one that may write."""
         if self.bare is not None:
             return self.bare.run_inline
-        return self._inline_in_session if self.direct is None else partial(limited, self._run_directly)
+        return self._inline_in_session if self.direct is None else self._inline_directly
+
+    def _inline_directly(self, session: Session, parameters: Parameters) -> Result | None:
+        return limited(self._run_directly, session, parameters)
 
     def _inline_in_session(self, session: Session, parameters: Parameters) -> Result | None:
         if self._to_pass:

@@ -148,7 +148,8 @@ def _earlier_rows_of(query: plan.Query, values: Sequence[object]) -> list[Row]:
     caller = context.caller()
     assert caller is not None
     session, rows = caller
-    return as_of_start(session.call_stack, rows, partial(session.query_unguarded, rows, query, values))
+    found: list[Row] = as_of_start(session.call_stack, rows, partial(session.query_unguarded, rows, query, values))
+    return found
 
 
 # -------------------------------------------------------------------- scans
