@@ -13,8 +13,6 @@ from phantomdb.core.tables.rules import TableRules
 class Unfinished:
     """What the writers of a statement leave for its end."""
 
-    def is_empty(self) -> bool: ...
-
 class RowWriter:
     """Writes the rows of one table in one statement. `rows` may be None unless rows expire; then no check is
     deferred.

@@ -145,10 +145,6 @@ cdef class Unfinished:
         self.cascades, self.orphans = new_spool("constraints"), new_spool("constraints")
         self.excluded, self.departures, self.announced = new_spool("constraints"), new_spool("constraints"), {}
 
-    def is_empty(self):
-        return not (self.waiting or self.changes or self.cascades or self.orphans or self.excluded or self.departures
-                    or self.announced)
-
 
 @cython.freelist(4)
 cdef class RowWriter:

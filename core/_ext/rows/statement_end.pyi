@@ -1,6 +1,9 @@
 """The work that is possible only after all row changes of a statement."""
 
-from phantomdb.core._ext.rows.row_writer import RowWriter
+from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
+
+def has_work(unfinished: Unfinished) -> bool:
+    """Whether a writer has left anything for finish()."""
 
 def finish(writer: RowWriter) -> int:
     """Does what a statement's writers have left unfinished; `writer` is one of them. Raises UniqueViolation,

@@ -34,6 +34,11 @@ cdef inline Spool emptied(Spool items):
     return new_spool(items.purpose) if items.count() else items
 
 
+def has_work(Unfinished unfinished not None):
+    return bool(unfinished.waiting or unfinished.changes or unfinished.cascades or unfinished.orphans
+                or unfinished.excluded or unfinished.departures or unfinished.announced)
+
+
 cpdef int finish(RowWriter writer) except -1:
     cdef Unfinished unfinished = writer.unfinished
     cdef object gone = None          # reference -> the departures that only need verifying

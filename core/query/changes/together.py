@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
-from phantomdb.core._ext.rows.statement_end import finish
+from phantomdb.core._ext.rows.statement_end import finish, has_work
 from phantomdb.core._ext.rows.statement_reads import EarlierWrites
 from phantomdb.core.plans import plan
 
@@ -44,13 +44,13 @@ class Changes:
             result = query(frame)
             for _, complete in reversed(self.in_with):
                 complete(frame)
-            if self._rules is not None and not self.unfinished.is_empty():
+            if self._rules is not None and has_work(self.unfinished):
                 finish(RowWriter(self._rules, core, self.evaluation.rows, self._numbers, self.unfinished))
             return result
         finally:
             del self.core
             self._rules = None
-            if not self.unfinished.is_empty():
+            if has_work(self.unfinished):
                 self.unfinished = Unfinished()
 
     def before_writing(self, change: plan.Change, rules: TableRules | None, frame: Frame) -> None:
