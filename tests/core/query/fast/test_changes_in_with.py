@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -108,3 +109,16 @@ def test_a_policy_refuses_its_row_in_every_run(db: phantomdb.Database) -> None:
         assert len(db.sql(GET_OR_CREATE, [f"ann {number}"]).fetchall()) == 1
         with pytest.raises(InsufficientPrivilege):
             db.sql(GET_OR_CREATE, ["bob"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("level", ["serializable", "read committed"])
+def test_sessions_that_race_to_create_a_row_all_get_the_same(db: phantomdb.Database, level: str) -> None:
+    def ids(_number: int) -> list[object]:
+        with db.session() as session:
+            session.sql(f"SET default_transaction_isolation = '{level}'")
+            return [session.sql(GET_OR_CREATE, [str(name)]).fetchall() for name in range(100)]
+
+    with ThreadPoolExecutor(4) as pool:
+        first, *others = pool.map(ids, range(4))
+    assert others == [first] * 3 and [] not in first
