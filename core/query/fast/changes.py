@@ -40,9 +40,8 @@ if TYPE_CHECKING:
 
 def prepare_change(result: Prepared, statement: plan.Statement, queries: PreparedQueries) -> None:
     if isinstance(statement, plan.Query) or not is_plain(statement):
-        _prepare_plan(
-            result, statement if isinstance(statement, plan.Query) else queries.derived(statement, as_query), queries
-        )
+        whole = statement if isinstance(statement, plan.Query) else queries.derived(statement, as_query)
+        _prepare_plan(result, whole, queries)
         return
     program = result.program = queries.change(statement, result.catalog)
     query = None if program.query is None else queries.of(program.query, result.catalog)

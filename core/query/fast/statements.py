@@ -3,6 +3,7 @@
     the plan                                    runs
     reads, or changes few rows                  directly: at a snapshot, or in a bare TransactionCore
     ... and asks for now(), nextval(), ...      the same, with a context
+    ... or has changes in WITH                  the same, within the limits of an inline run
     locks rows, calls routines, has effects     in the session, as a statement that others can see
 
 A direct run (_ext/rows/runs/statements.pyx) neither waits nor fails. After a conflict, a broken constraint or too many

@@ -34,7 +34,7 @@ def server(tmp_path: Path) -> Iterator[NodeServer]:
 
 def connected(server: NodeServer) -> DocumentConnection:
     client = Client(server.admission, server.admission.programs, "mongodb", Origin(is_trusted=True), print)
-    node = WireNode(server, client, is_encrypted=False)
+    node = WireNode(server, client)
     return DocumentConnection(node.log_in, node)
 
 
