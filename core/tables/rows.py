@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.row_triggers import BlockTrigger
+    from phantomdb.core.tables.work.in_groups import GroupWork
 
 MAX_ROUNDS = 1024  # of deferred triggers that defer others
 _ROWS = bytes([ROWS_PREFIX])
@@ -145,6 +146,7 @@ class TableStore:
         self.sequences = SequenceStore(store)
         self.layouts = LayoutCache(partial(_use_large_values, store))
         self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, self.layouts)
+        self.group_work: Callable[[], GroupWork | None] = lambda: None  # None: there are no groups
 
     def rows(self, transaction: KeyTransaction) -> RowTransaction:
         """The rows and the catalog as the transaction sees them."""

@@ -18,8 +18,9 @@ from msgspec import DecodeError, msgpack
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.errors.statements import QueryError, StatementCancelled
+from phantomdb.core.query.fragments.definitions import answer_build
 from phantomdb.core.query.fragments.group import GroupQueries
-from phantomdb.core.query.fragments.messages import Answer, Declined, Next, Request, Sample, Start, Stop
+from phantomdb.core.query.fragments.messages import Answer, Build, Declined, Next, Request, Sample, Start, Stop
 from phantomdb.core.query.fragments.samples import answer_sample
 from phantomdb.core.support.cancellation import Cancellation
 
@@ -117,7 +118,7 @@ class FragmentRuns:
         if isinstance(request, Sample):
             return answer_sample(participant.engine, snapshot, request)
         key = participant, request.run
-        run = self._start(participant, snapshot, request) if isinstance(request, Start) else self._runs.get(key)
+        run = self._runs.get(key) if isinstance(request, Next | Stop) else self._start(participant, snapshot, request)
         answer = Answer(is_last=True)
         try:
             if run is None or isinstance(request, Stop):
@@ -131,11 +132,11 @@ class FragmentRuns:
             if answer.is_last:
                 self._end(key)
 
-    def _start(self, participant: Participant, snapshot: int, request: Start) -> _Run | None:
+    def _start(self, participant: Participant, snapshot: int, request: Start | Build) -> _Run | None:
         with self._mutex:
             if (run := self._runs.get((participant, request.run))) is not None or len(self._runs) >= MOST_RUNS:
                 return run
-            run = self._runs[participant, request.run] = _Run(request.lease_s)
+            run = self._runs[participant, request.run] = _Run(request.lease_s if isinstance(request, Start) else 0.0)
             was_watching, self._is_watching = self._is_watching, True
         if not was_watching:
             threading.Thread(target=self._watch, name="phantomdb-fragments", daemon=True).start()
@@ -143,9 +144,12 @@ class FragmentRuns:
         threading.Thread(target=self._run, args=arguments, name="phantomdb-fragment", daemon=True).start()
         return run
 
-    def _run(self, run: _Run, participant: Participant, snapshot: int, request: Start) -> None:
+    def _run(self, run: _Run, participant: Participant, snapshot: int, request: Start | Build) -> None:
         try:
-            self._group(participant, request).run(snapshot, request, run.cancellation, run.give)
+            if isinstance(request, Build):
+                run.give(answer_build(self._root, request, run.cancellation))
+            else:
+                self._group(participant, request).run(snapshot, request, run.cancellation, run.give)
         except (StatementCancelled, Declined, FieldMismatch):
             run.fail(Declined())
         except PhantomError as error:  # an error of the store would be blamed on the request, so a plain read finds it

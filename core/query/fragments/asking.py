@@ -23,7 +23,7 @@ from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import LOCKS, MODIFIES, WRITES, facts
 from phantomdb.core.plans.rewrite import outputs, transform, walk
 from phantomdb.core.query.fragments.families import parents_in
-from phantomdb.core.query.fragments.messages import Answer, Declined, Next, Request, Session, Start, Stop
+from phantomdb.core.query.fragments.messages import Answer, Build, Declined, Next, Request, Session, Start, Stop
 from phantomdb.core.query.fragments.placement import hash_slots_of, narrows_hashed_columns, reads_tables
 from phantomdb.core.query.fragments.planning import Cut, Fragment, cut
 from phantomdb.core.query.fragments.portable import query_of, table_for_groups
@@ -39,6 +39,7 @@ from phantomdb.core.tables.tenants.shared import SharedTenants
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.rows.executor import RowPlan
@@ -162,10 +163,17 @@ class DistributedQuery(Generic[P]):
 
 class PreparedFragment:
     """A fragment that is ready to be sent. `node` is its plan in terms of the statement, and `ids` are those of the
-    tables and indexes that it may read."""
+    tables and indexes that it may read. `row_count` stands in for the planner's estimate of a table."""
 
-    def __init__(self, fragment: Fragment, catalog: Catalog, engine: QueryEngine) -> None:
+    def __init__(
+        self,
+        fragment: Fragment,
+        catalog: Catalog,
+        engine: QueryEngine,
+        row_count: Callable[[Table], float] | None = None,
+    ) -> None:
         self._engine = engine
+        self._row_count = row_count or (lambda table: engine.statistics.of(table).row_count)
         self.node, self._choices, self._inputs = fragment.node, fragment.choices, fragment.inputs
         self._types = [column.type for column in fragment.query.columns]
         numbers = sorted({part.table for part in walk(fragment.query.plan) if isinstance(part, plan.Scan)})
@@ -221,7 +229,7 @@ class PreparedFragment:
             raise Declined
         core.track_reads(tracks_reads := core.track_reads(False))
         run, statement, budget = os.urandom(16), context.current(), current_budget()
-        counts = [self._engine.statistics.of(table).row_count / HASH_SLOT_COUNT for table in self._tables]
+        counts = [self._row_count(table) / HASH_SLOT_COUNT for table in self._tables]
         return {
             share: Start(
                 run,
@@ -251,7 +259,7 @@ class PreparedFragment:
         starts = self._starts(rows, parameters, rows_of, ranges, is_exact=is_exact)
         answers: dict[Share, list[Answer]] = {share: [] for share in starts}
         bytes_left = min(MOST_BYTES, self._engine.workspace.memory_bytes)
-        with closing(_pieces(ranges, starts)) as pieces:
+        with closing(pieces_of(ranges, starts)) as pieces:
             for share, answer in pieces:
                 if (bytes_left := bytes_left - sum(map(len, answer.rows or ()))) < 0:
                     raise Declined
@@ -281,7 +289,7 @@ class PreparedFragment:
             if share.hash_slots & part.hash_slots not in (0, share.hash_slots):  # this node has not heard of a split
                 raise HashSlotsMoved
             if share.hash_slots & part.hash_slots:
-                with closing(_pieces(ranges, {share: replace(start, lease_s=part.lease_s)})) as pieces:
+                with closing(pieces_of(ranges, {share: replace(start, lease_s=part.lease_s)})) as pieces:
                     yield from (answer for _, answer in pieces)
 
     def _hash_slots(self, values: Sequence[object]) -> int:
@@ -302,7 +310,7 @@ class PreparedFragment:
         return hash_slots or 1
 
 
-def _pieces(ranges: ShardedRanges, starts: Mapping[Share, Start]) -> Generator[tuple[Share, Answer]]:
+def pieces_of(ranges: ShardedRanges, starts: Mapping[Share, Start | Build]) -> Generator[tuple[Share, Answer]]:
     """Yields the pieces of all groups as they come. If it ends before the last, it stops their runs."""
     requests: dict[Share, Request] = dict(starts)
     counts = dict.fromkeys(starts, 0)

@@ -1,6 +1,7 @@
 """The requests about one group's run of a fragment, and their answers, as MessagePack.
 
     Start  ->  Answer with the first piece of rows, or none yet
+    Build  ->  the same for a round of an index's build, which has one piece
     Next   ->  Answer with the next piece, or none yet           until one is the last
     Stop
     Sample ->  Sampled                                           for the planner; it has no run
@@ -67,7 +68,18 @@ class Sampled(Struct, frozen=True, array_like=True):
     rows: bytes  # of a RowCodec
 
 
-Request = Start | Next | Stop
+class Build(Struct, frozen=True, array_like=True, tag=4):
+    """Its piece is a Built of core/tables/work/in_groups.py."""
+
+    run: bytes
+    table: int
+    index: int
+    rule: bytes  # of the table, by which the hash slots divide its rows
+    hash_slots: int
+    start: bytes  # the whole key of the first row
+
+
+Request = Start | Build | Next | Stop
 
 
 class Declined(Exception):

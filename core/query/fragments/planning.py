@@ -279,13 +279,18 @@ class _Cutter:
     def fragment(self, query: plan.Query) -> Fragment:
         sent = self._portable(query.plan)
         assert sent is not None
-        # The group adds columns of its own, whose numbers this process may have given out too.
-        numbers = count(1)
-        own = renumbered(
-            replace(query, plan=sent.node), lambda type_, _: plan.Column(type_, next(numbers)), lambda: next(numbers)
-        )
-        only = only_group(sent.node, self._catalog)
-        return Fragment(query.plan, own, sent.inputs, choices_of(sent.node, self._catalog) if only is None else [only])
+        return fragment_of(query, sent, self._catalog)
+
+
+def fragment_of(query: plan.Query, sent: Portable, catalog: Catalog) -> Fragment:
+    """Returns the query as a fragment. `sent` is the portable form of its plan."""
+    # The group adds columns of its own, whose numbers this process may have given out too.
+    numbers = count(1)
+    own = renumbered(
+        replace(query, plan=sent.node), lambda type_, _: plan.Column(type_, next(numbers)), lambda: next(numbers)
+    )
+    only = only_group(sent.node, catalog)
+    return Fragment(query.plan, own, sent.inputs, choices_of(sent.node, catalog) if only is None else [only])
 
 
 def _size_of_items(node: plan.Node) -> int:

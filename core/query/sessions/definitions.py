@@ -167,17 +167,19 @@ def _define_with_work(session: SessionState, rows: RowTransaction, change: Chang
         _lock_definitions(session, rows, [(("relation", table), Mode.SHARE_ROW_EXCLUSIVE) for table in emptied])
     if rows.transaction.isolation != "serializable":
         unguarded = [item for item in change.work if not row_work.is_enforced(rows.catalog, item)]
-        for table in {item.table for item in unguarded if hasattr(item, "table")}:
+        tables = {item.table for item in unguarded if hasattr(item, "table")}
+        for table in tables | row_work.sharded_parents(rows, change.catalog, unguarded):
             cover_validated(rows.space, *id_range(table))
     own = {item.id for item in session.temporary.inside(change.catalog)}
-    change, later = row_work.put_off_builds(rows, change, own)
+    groups = session.engine.tables.group_work()
+    change, later = row_work.put_off_builds(rows, change, own, groups)
     set_catalog(session, rows, change.catalog, least)
     for item in change.work:
         table = next(filter(None, map(rows.catalog.get, relations_of(item))), None)
         if isinstance(table, Table) and isinstance(session.identity.role, str) and not isinstance(item, DropRange):
             _require_calls(rows.catalog, table)
         with session.identity.as_owner(table) if isinstance(table, Table) else nullcontext():
-            row_work.execute(rows, (item,))
+            row_work.execute(rows, (item,), groups)
     after = rows.catalog
     if after is not change.catalog:
         rows.catalog = change.catalog  # execute() has set a catalog that is not saved yet

@@ -14,7 +14,8 @@ from __future__ import annotations
 import threading
 import time
 from bisect import bisect_left, insort
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
 from typing import Literal, TypeVar
 
@@ -77,6 +78,7 @@ class Fetching(threading.local):
         self.expected: bytes | None = None
         self._large = large  # of all threads: table -> (more rows than this, until)
         self._wanted: tuple[list[bytes], list[Range]] | None = None  # in a rehearsal
+        self._confined: tuple[bytes, bytes, int] | None = None
         self._forget(0)
 
     def _forget(self, snapshot: int) -> None:
@@ -121,6 +123,9 @@ class Fetching(threading.local):
         hash_slots = self.hash_slots_of(start, stop, snapshot)
         if hash_slots == IN_ROOT or start >= stop:
             return None, True
+        if self._confined is not None and self._confined[:2] == (start, stop):
+            own = hash_slots & self._confined[2]
+            return Pages(self._router, own, start, stop, is_reverse, limit, snapshot).fetchers(), False
         self._use(snapshot)
         if not hash_slots & IN_ROOT and (table := self._tables.get(start[:AREA_BYTES])) and table.keys is not None:
             keys = table.keys[bisect_left(table.keys, start) : bisect_left(table.keys, stop)]
@@ -146,6 +151,15 @@ class Fetching(threading.local):
         if first is None and not hash_slots & IN_ROOT:
             self._note_trip(start, pages.groups)
         return pages.fetchers(), hash_slots & IN_ROOT != 0
+
+    @contextmanager
+    def confined(self, start: bytes, stop: bytes, hash_slots: int) -> Iterator[None]:
+        """Meanwhile a scan of exactly this range of a sharded table may leave out the rows of other hash slots."""
+        self._confined = start, stop, hash_slots
+        try:
+            yield
+        finally:
+            self._confined = None
 
     # ---------------------------------------------------------------- ahead
 

@@ -20,6 +20,7 @@ from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.statement import RowStatement
+from phantomdb.core.tables.work.in_groups import GroupWork, has_row_in_groups
 from phantomdb.core.tables.work.reading import ALL_KEYS, KEY, RECORD, KeyRange, has_row, select, value_of
 from phantomdb.core.values import Kind, Value
 
@@ -49,9 +50,11 @@ def _key_ranges(layout: TableLayout, condition: plan.Expression | None) -> list[
     return [KeyRange((), low, high)]
 
 
-def refuse_rows(rows: RowTransaction, item: RefuseRows) -> None:
+def refuse_rows(rows: RowTransaction, item: RefuseRows, groups: GroupWork | None) -> None:
     layout = rows.layouts.of(item.before)
-    if any(has_row(rows, layout, item.condition, keys) for keys in _key_ranges(layout, item.condition)):
+    if (is_found := has_row_in_groups(groups, rows, item.before, item.condition)) is None:
+        is_found = any(has_row(rows, layout, item.condition, keys) for keys in _key_ranges(layout, item.condition))
+    if is_found:
         raise CheckViolation(item.message, table=item.before.name)
 
 

@@ -302,9 +302,9 @@ def test_a_feed_follows_a_table_into_the_groups_and_back(cluster: list[Nearby]) 
 def test_ddl_completes_despite_steady_writes(
     cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch, way: Any, clause: str
 ) -> None:
-    def disturbed(rows: Any, items: Any) -> Any:
+    def disturbed(*given: Any) -> Any:
         """Another node writes a row during each attempt, until it is kept out."""
-        catalog = execute(rows, items)
+        catalog = execute(*given)
         attempts.append(1)
         assert len(attempts) < 20
         with suppress(RetryableConflict), other.transaction() as txn:
