@@ -19,7 +19,7 @@ from phantomdb.core.storage.transactions import Isolation, KeyTransaction, Trans
 from phantomdb.core.support.hints import hide
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.work import BuildIndex
+    from phantomdb.core.catalog.work import PutOff
     from phantomdb.core.instance import Instance, Use
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint
@@ -98,7 +98,7 @@ class Transaction(KeyTransaction, QueryMethods):
             self._session = None
         self._use = None
 
-    def _leave(self, session: Session, is_committed: bool = False) -> list[BuildIndex]:
+    def _leave(self, session: Session, is_committed: bool = False) -> list[PutOff]:
         try:
             return session.leave(is_committed)
         finally:

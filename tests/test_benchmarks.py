@@ -32,6 +32,7 @@ SCRIPTS = sorted(
 OTHER_MODES = [
     "clusters.groups --grow",
     "clusters.large transaction",
+    "clusters.migrations sharding",
     "clusters.scaling --elastic",
     "peers.kv_writes sync",
     "peers.search text",
@@ -47,6 +48,7 @@ NEEDS = {  # by the beginning of a command
     ),
     "node": ("graphql.over_http", "graphql.policies", "graphql.tracker", "report"),
     "etcd": ("clusters.etcd", "report"),
+    "namespaces": ("clusters.migrations",),  # for ss
     "git": ("report",),
     "valgrind": ("embedded.instructions",),
     "dictionary": ("peers.embeddings", "peers.search text"),

@@ -1,7 +1,7 @@
 """The work on rows that a change of the catalog requires. The change itself touches no rows; core/tables does.
 
 The work belongs to the same transaction as the change. The exception is BuildIndex for a WRITE_ONLY index: it may run
-later and in parts, and ends with set_index_state(..., PUBLIC).
+later and in parts, and ends with set_index_state(..., PUBLIC). So may MoveRows from the root into the groups.
 """
 
 from __future__ import annotations
@@ -55,6 +55,9 @@ class MoveRows(Struct, frozen=True):
     """Takes the rows and index entries to where the table's new PARTITION BY HASH, or its lack, puts them."""
 
     table: int
+
+
+PutOff = BuildIndex | MoveRows  # what may follow the commit
 
 
 class MarkParents(Struct, frozen=True):

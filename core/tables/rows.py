@@ -8,6 +8,7 @@ RowTransaction      keyspaces, layouts, fences read, deferred checks
 from __future__ import annotations
 
 import datetime
+import threading
 import time
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
 from functools import partial
@@ -146,6 +147,7 @@ class TableStore:
         self.sequences = SequenceStore(store)
         self.layouts = LayoutCache(partial(_use_large_values, store))
         self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, self.layouts)
+        self.moving = threading.Lock()  # of the thread that copies a table into the groups
         self.group_work: Callable[[], GroupWork | None] = lambda: None  # None: there are no groups
 
     def rows(self, transaction: KeyTransaction) -> RowTransaction:

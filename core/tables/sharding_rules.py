@@ -29,7 +29,7 @@ from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.plans import plan
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_ROLES, FORMAT_OF_TYPES
-from phantomdb.core.storage.sharding import rules
+from phantomdb.core.storage.sharding import moves, rules
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.layout_cache import LayoutCache
 from phantomdb.core.values import Kind, Type
@@ -140,7 +140,7 @@ def follow_catalog(
     layouts: LayoutCache, core: TransactionCore, before: Catalog, after: Catalog, allowed_format: int
 ) -> None:
     """Writes the rules that a change of the catalog calls for. Each change of a rule comes with work that writes the
-    rows anew. A declared table that still lies in the root stays there."""
+    rows anew. A declared table that still lies in the root stays there, and so does one whose move is put off."""
     keys = TransactionKeySpace(core, rules.PREFIX)
     for number in after.objects.differences(before.objects):
         old, new = before.get(number), after.get(number)
@@ -148,9 +148,13 @@ def follow_catalog(
         is_declared = isinstance(new, Table) and (
             not isinstance(old, Table) or _hashed_places(old) != _hashed_places(new)
         )
-        if (was or will_be) and (keys.get(id_prefix(number)) or (is_declared and has_groups(keys))):
+        if (was or will_be) and (keys.get(id_prefix(number)) or (is_declared and _moves_at_once(core, keys, number))):
             wanted = _with_stored_rules(keys, layouts.of(new), allowed_format) if isinstance(new, Table) else {}
             write_rules(keys, dict.fromkeys(ids_of(old), b"") | wanted)
+
+
+def _moves_at_once(core: TransactionCore, keys: TransactionKeySpace, table: int) -> bool:
+    return has_groups(keys) and not moves.is_begun_by(core, table)
 
 
 def _with_stored_rules(keys: TransactionKeySpace, layout: TableLayout, allowed_format: int) -> dict[int, bytes]:

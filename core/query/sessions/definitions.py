@@ -156,7 +156,7 @@ def _lock_definitions(session: SessionState, rows: RowTransaction, locks: Sequen
 
 def _define_with_work(session: SessionState, rows: RowTransaction, change: Change, least: Role | None) -> Change:
     from phantomdb.core.catalog.keys import id_range
-    from phantomdb.core.catalog.work import DropRange, EndAtCommit, TransferRows, relations_of
+    from phantomdb.core.catalog.work import DropRange, EndAtCommit, MoveRows, TransferRows, relations_of
     from phantomdb.core.tables import work as row_work
     from phantomdb.core.tables.rows import cover_validated
 
@@ -173,6 +173,12 @@ def _define_with_work(session: SessionState, rows: RowTransaction, change: Chang
     own = {item.id for item in session.temporary.inside(change.catalog)}
     groups = session.engine.tables.group_work()
     change, later = row_work.put_off_builds(rows, change, own, groups)
+    for item in change.work:
+        if isinstance(item, MoveRows) and groups is not None and item.table not in session.private_objects:
+            from phantomdb.core.tables.sharding import put_off_move
+
+            if put_off_move(session.engine.tables, rows, change.catalog.table(item.table)):
+                session.transaction_state.pending_builds.append(item)
     set_catalog(session, rows, change.catalog, least)
     for item in change.work:
         table = next(filter(None, map(rows.catalog.get, relations_of(item))), None)

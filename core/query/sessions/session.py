@@ -54,7 +54,7 @@ from phantomdb.core.support.nesting import with_free_stack
 if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.work import BuildIndex, Change
+    from phantomdb.core.catalog.work import Change, PutOff
     from phantomdb.core.frontends.services import Interpreter
     from phantomdb.core.query.live.hub import ChangeStream
     from phantomdb.core.query.planning.slices import Part
@@ -419,7 +419,7 @@ class Session(SessionState):
             if (transaction := rows.transaction).holder.for_commit:
                 transaction.holder.lock_for_commit(waits=transaction.isolation == "read committed")
 
-    def leave(self, is_committed: bool = False) -> list[BuildIndex]:
+    def leave(self, is_committed: bool = False) -> list[PutOff]:
         """Leaves the joined transaction, after it has ended. Returns the indexes to build() if it has committed."""
         state = self.transaction_state
         later, rows = list(state.pending_builds), state.rows

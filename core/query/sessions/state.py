@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Sequence as SequenceObject
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.catalog.work import BuildIndex
+    from phantomdb.core.catalog.work import PutOff
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.known_fields import KnownFields
     from phantomdb.core.query.repetition import Repetition
@@ -328,10 +328,17 @@ class SessionState(SessionFields):
         if self.cursors:
             self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}
 
-    def build(self, builds: Sequence[BuildIndex]) -> None:
-        """Completes indexes whose definition is committed."""
+    def build(self, builds: Sequence[PutOff]) -> None:
+        """Completes the indexes, and the moves of tables, whose definition is committed."""
+        from phantomdb.core.catalog.work import MoveRows
+
         for item in builds:
-            self.engine.upkeep.build(item)
+            if isinstance(item, MoveRows):
+                from phantomdb.core.tables.sharding import await_move
+
+                await_move(self.engine.tables, item.table)
+            else:
+                self.engine.upkeep.build(item)
 
     def probe(self) -> KeyTransaction:
         """Begins a separate transaction that sees what is committed by now. The caller must roll it back."""

@@ -24,7 +24,7 @@ from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.work import BuildIndex
+    from phantomdb.core.catalog.work import PutOff
     from phantomdb.core.query.sessions.call_stack import CallStack
     from phantomdb.core.storage.locks.holder import LockMark
     from phantomdb.core.tables.rows import ConstraintModes, RowTransaction, TableStore
@@ -109,7 +109,7 @@ class TransactionState(TransactionFields):
         self.rows = None  # all rows, whatever the role may see
         self.stored_version = 0  # of the catalog in the store that the transaction sees
         self.savepoints: list[Savepoint] = []
-        self.pending_builds: list[BuildIndex] = []  # the indexes to be built after the commit
+        self.pending_builds: list[PutOff] = []  # the indexes to build and the tables to move after the commit
         self.after_commit: list[Callable[[], object]] = []  # side effects that wait for it
         self.is_owned = True  # False: a program, or the statement around a routine, ends the transaction
         self.is_autocommit = False  # a statement is running in a transaction of its own

@@ -19,6 +19,7 @@ from phantomdb.core._ext.sharding.batches import (
 from phantomdb.core._ext.sharding.placement import Rule, divide
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import LimitExceeded
+from phantomdb.core.storage.sharding import moves
 from phantomdb.core.storage.sharding.messages import (
     HAS_INTENTS,
     IS_BLIND,
@@ -38,16 +39,20 @@ _NO_SHARE = b"", 0, 0
 
 
 class Division:
-    """Divides batches by the rules of a snapshot, and by those that a transaction has changed."""
+    """Divides batches by the rules of a snapshot, and by those that a transaction has changed. `keeps_copies`: the
+    groups have the keys of these already (copier.py), and the transaction deletes only those in the root."""
 
-    def __init__(self, rules: Rules, owners: bytes, snapshot: int, changed: dict[int, Rule | None]) -> None:
+    def __init__(
+        self, rules: Rules, owners: bytes, snapshot: int, changed: dict[int, Rule | None], *, keeps_copies: bool = False
+    ) -> None:
         self._rules, self._owners, self._snapshot, self._changed = rules, owners, snapshot, changed
+        self._keeps_copies = keeps_copies
 
     def reads(self, batch: bytes) -> Shares:
         return divide(batch, self._owners, self._old_rule, self._old_hash_slots)
 
     def writes(self, batch: bytes) -> Shares:
-        if not self._changed:
+        if not self._changed or self._keeps_copies:
             return self.reads(batch)
         return divide(batch, self._owners, self._new_rule, self._all_hash_slots)
 
@@ -94,7 +99,8 @@ class Coordinated:
     def __init__(self, core: TransactionCore, rules: Rules, owners: bytes, piece_bytes: int) -> None:
         self._core, self._snapshot, self._piece_bytes = core, core.snapshot_timestamp, piece_bytes
         self._changed = rules.written_by(core) if owners else {}
-        self._division = Division(rules, owners, self._snapshot, self._changed)
+        keeps_copies = bool(self._changed) and moves.is_one_ended_by(core)
+        self._division = Division(rules, owners, self._snapshot, self._changed, keeps_copies=keeps_copies)
         self.holder, has_intents_here, locks_reads, self._only_locks, validates_writes, self._began_here = state_of(
             core
         )

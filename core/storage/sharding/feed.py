@@ -28,7 +28,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.errors import DatabaseClosed, FeedLost, SnapshotTooOld
 from phantomdb.core.storage.sharding.changes import UNMOVED_ROWS, Changes, Commit, Page, size_of, too_large
 from phantomdb.core.storage.sharding.messages import Read, Write, encode_request
-from phantomdb.core.storage.sharding.moved_rows import moved_ids, real_changes
+from phantomdb.core.storage.sharding.moved_rows import is_of_copies, moved_ids, real_changes
 from phantomdb.core.storage.sharding.pages import groups_of
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, ROOT, HashSlotsMoved
 from phantomdb.core.storage.sharding.rules import TABLES
@@ -132,7 +132,7 @@ class ShardedFeed:
     def upcoming(self) -> Iterator[Write]:
         """Yields the writes of the commits that are fetched but not returned yet, the earliest first."""
         for _, writes in heapq.merge(*[source.commits for source in self._sources.values()], key=itemgetter(0)):
-            yield from writes
+            yield from () if is_of_copies(writes) else writes
 
     def _begin_round(self) -> None:
         if self._changed.is_set():
@@ -172,6 +172,8 @@ class ShardedFeed:
     def _changes_of(self, timestamp: int, writes: list[Write]) -> list[Write]:
         """Returns the writes that the reader gets of a commit. Raises FeedLost if they are too large, or their versions
         are gone."""
+        if is_of_copies(writes):
+            return []
         if not moved_ids(writes):
             if size_of(writes) > self._batch_bytes_max:
                 raise too_large()

@@ -23,6 +23,7 @@ from phantomdb.core._ext.sharding.batches import decode, encode
 from phantomdb.core._ext.sharding.local_reads import take_hash_slots_read
 from phantomdb.core._ext.sharding.placement import divide
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.storage.sharding import moves
 from phantomdb.core.storage.sharding.messages import (
     Read,
     decode_many,
@@ -68,6 +69,13 @@ class _Table:
 
 def _end_of(area: bytes) -> bytes:
     return TABLES + (id_of(area) + 1).to_bytes(AREA_BYTES - 1, "big")
+
+
+def _between_ids(start: bytes, stop: bytes, numbers: list[int]) -> list[tuple[bytes, bytes]]:
+    """Returns the parts of a range that have no key with one of these ids, which ascend."""
+    areas = [TABLES + number.to_bytes(AREA_BYTES - 1) for number in numbers]
+    parts = zip([start, *map(_end_of, areas)], [*areas, stop], strict=True)
+    return [(max(low, start), min(high, stop)) for low, high in parts if max(low, start) < min(high, stop)]
 
 
 class Fetching(threading.local):
@@ -126,6 +134,14 @@ class Fetching(threading.local):
         if self._confined is not None and self._confined[:2] == (start, stop):
             own = hash_slots & self._confined[2]
             return Pages(self._router, own, start, stop, is_reverse, limit, snapshot).fetchers(), False
+        if hash_slots & IN_ROOT and (copied := self._copied_ids(snapshot)):
+            return [
+                fetcher
+                for bounds in _between_ids(start, stop, copied)
+                for fetcher in Pages(
+                    self._router, ALL_HASH_SLOTS, *bounds, is_reverse, limit, snapshot, None, self.before_trip
+                ).fetchers()
+            ], True
         self._use(snapshot)
         if not hash_slots & IN_ROOT and (table := self._tables.get(start[:AREA_BYTES])) and table.keys is not None:
             keys = table.keys[bisect_left(table.keys, start) : bisect_left(table.keys, stop)]
@@ -151,6 +167,13 @@ class Fetching(threading.local):
         if first is None and not hash_slots & IN_ROOT:
             self._note_trip(start, pages.groups)
         return pages.fetchers(), hash_slots & IN_ROOT != 0
+
+    def _copied_ids(self, snapshot: int) -> list[int]:
+        """Returns the ids that lie in the root, although the groups may have keys with them."""
+        numbers = {
+            number for row in moves.pending(self._rules.engine, snapshot).values() for number in moves.ids_in(row)
+        }
+        return [number for number in sorted(numbers) if self._rules.of(number, snapshot) is None]
 
     @contextmanager
     def confined(self, start: bytes, stop: bytes, hash_slots: int) -> Iterator[None]:

@@ -8,6 +8,9 @@ id, where that of TRUNCATE begins at the id. No key lies between the two, so onl
 
 The changes are found by comparing the rows before and after the commit. So no store has to send the moved rows as one
 commit, and the table may be of any size.
+
+A table that is copied ahead of its move (copier.py) reaches the groups in many commits. Each also deletes the bare id
+0, which is no key, and a feed leaves it out.
 """
 
 from __future__ import annotations
@@ -23,6 +26,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.messages import Write
 
 Pairs = Iterator[tuple[bytes, bytes]]
+SIGN_OF_COPIES = bytes(ID_BYTES)
 
 
 def start_of_move(id_prefix: bytes) -> bytes:
@@ -33,6 +37,11 @@ def start_of_move(id_prefix: bytes) -> bytes:
 def moved_ids(writes: Iterable[Write]) -> set[bytes]:
     """The tables and indexes that a commit has moved."""
     return {key[:ID_BYTES] for key, _, stop in writes if stop is not None and key == start_of_move(key[:ID_BYTES])}
+
+
+def is_of_copies(writes: list[Write]) -> bool:
+    """Whether a commit only copies rows ahead of their move."""
+    return (SIGN_OF_COPIES, None, None) in writes
 
 
 def without_moved_rows(writes: list[Write]) -> list[Write]:

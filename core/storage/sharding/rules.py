@@ -61,7 +61,7 @@ class Rules:
     """The rules of one root. All threads share it."""
 
     def __init__(self, engine: Engine) -> None:
-        self._engine, self._rows = engine, KeySpace(engine, PREFIX)
+        self.engine, self._rows = engine, KeySpace(engine, PREFIX)
         self._newest: tuple[int, dict[int, _Found]] = -1, {}  # with the engine's count of changes
 
     def of(self, number: int, snapshot: int) -> Rule | None:
@@ -83,16 +83,16 @@ class Rules:
         # The rules are asked first: one that is removed in between is then found as a change.
         keys = [number.to_bytes(ID_BYTES, "big") for number in numbers]
         return any(self.is_sharded(int.from_bytes(key, "big")) for key in keys) or (
-            rules_state(self._engine)[0] > since
+            rules_state(self.engine)[0] > since
             and any(self._rows.changed_since(since, key, key + b"\0") for key in keys)
         )
 
     def _find(self, number: int, snapshot: int) -> _Found:
-        changed_ts, changes = rules_state(self._engine)
+        changed_ts, changes = rules_state(self.engine)
         seen, cached = self._newest
         if snapshot >= changed_ts and seen == changes and (found := cached.get(number)) is not None:
             return found
-        if not may_be_ruled(self._engine, number):
+        if not may_be_ruled(self.engine, number):
             return None, None
         key = number.to_bytes(ID_BYTES, "big")
         with self._rows.snapshot_at(snapshot) as rows:
@@ -103,7 +103,7 @@ class Rules:
                 self._newest = changes, (cached := {})
             cached[number] = found
             if data is None and gate is None:
-                find_rules(self._engine, forgets_others=True)  # its gate is gone: it may take the short way again
+                find_rules(self.engine, forgets_others=True)  # its gate is gone: it may take the short way again
         return found
 
     def _wait_at_gate(self, number: int, transaction: bytes) -> None:
@@ -148,7 +148,7 @@ class Rules:
         """Whether keys of [start, stop) have moved, or had a gate."""
         return (
             start[:1] == TABLES
-            and rules_state(self._engine)[0] > timestamp
+            and rules_state(self.engine)[0] > timestamp
             and self._rows.changed_since(
                 timestamp,
                 start[1:AREA_BYTES],
@@ -158,4 +158,4 @@ class Rules:
 
     def newest(self) -> int:
         """Returns a timestamp that no snapshot on this node exceeds."""
-        return newest_snapshot(self._engine)
+        return newest_snapshot(self.engine)

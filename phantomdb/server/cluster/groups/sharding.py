@@ -2,7 +2,7 @@
 
 founding      the nodes make their replicas, and these elect the leaders that the map names
 rewriting     the tables that were declared with PARTITION BY HASH before move into the groups
-spread        all is done
+spread        all is done, except for large tables that ALTER TABLE shards later: these move in the same way
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from phantomdb.cluster.groups import balancer, placement
 from phantomdb.cluster.groups.map import GroupMap, Phase
 from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
+from phantomdb.core.storage.sharding import moves
 
 if TYPE_CHECKING:
     from phantomdb.cluster.groups.manager import GroupManager
@@ -102,14 +103,18 @@ class Sharding:
         group_map = self._groups.map
         if group_map.groups and group_map.phase == "founding" and self._founded(group_map) == len(group_map.groups):
             group_map = self._groups.change(replace(group_map, phase="rewriting"))
-        if group_map.phase == "rewriting" and not (self._thread and self._thread.is_alive()):
+        if self._thread and self._thread.is_alive():
+            return
+        engine = self._groups.node.root.store.engine
+        if group_map.phase == "rewriting" or (engine.has_rules and moves.pending(engine, engine.visible_timestamp)):
             self._thread = threading.Thread(target=self._finish, name="phantomdb-spread", daemon=True)
             self._thread.start()
 
     def _finish(self) -> None:
         try:
             self._rewrite(self._note)
-            self._groups.change(replace(self._groups.refresh(), phase="spread"))
+            if (group_map := self._groups.refresh()).phase == "rewriting":
+                self._groups.change(replace(group_map, phase="spread"))
         except PhantomError as error:
             if str(error) != self._problem:
                 log.warning("cluster", extra={"facts": {"spreading_waits": str(error)}})

@@ -164,14 +164,19 @@ def test_checks_of_documents_and_of_rows_that_expire_are_those_without_groups() 
             events = db.collection("event")
             events.insert_many([{"_id": n, "n": n, "mixed": n or "zero", "tags": [n, -n]} for n in range(300)])
             events.create_index("tags", partialFilterExpression={"mixed": {"$gt": 100}})
-        twins.sql("ALTER TABLE event ADD seen timestamptz; UPDATE event SET seen = '2000-01-01' WHERE n = 7")
-        for text in (
-            "ALTER TABLE event ADD CHECK (mixed >= 0)",
-            "ALTER TABLE event ADD CHECK (n <> 7)",
-            "CREATE INDEX ON event (seen) WITH (ttl_s = 60)",
-            "ALTER TABLE event ADD CHECK (n <> 7)",
+        twins.sql("""CREATE TABLE visit (id int PRIMARY KEY, seen timestamptz) PARTITION BY HASH (id);
+                     INSERT INTO visit VALUES (6, NULL), (7, '2000-01-01')""")
+        for text, is_refused in (
+            ("ALTER TABLE event ADD CHECK (mixed >= 0)", True),
+            ("ALTER TABLE event ADD CHECK (n <> 7)", True),
+            ("ALTER TABLE event ADD CHECK (n >= 0)", False),
+            ("ALTER TABLE visit ADD CHECK (id <> 7)", True),
+            ("CREATE INDEX ON visit (seen) WITH (expire_after = '1 minute')", False),
+            ("INSERT INTO visit VALUES (8, '2000-01-01')", False),
+            ("ALTER TABLE visit ADD CHECK (id < 7)", False),
         ):
-            assert outcome(twins.sharded, text) == outcome(twins.whole, text), text
+            found, expected = (outcome(db, text) for db in (twins.sharded, twins.whole))
+            assert found == expected and (found is not None) == is_refused, text
         assert agrees(twins)
 
 
