@@ -17,7 +17,6 @@ from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.cluster.transactions.service import Transactions
-from phantomdb.cluster.transactions.timestamp_grants import CATCH_UP_S
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding import routing
 from phantomdb.core.storage.sharding.participant import Participant
@@ -65,18 +64,15 @@ class ClusterRouter:
 
     def now(self) -> int:
         if self._grants.lease.is_behind or self._caller.owes_grant:
-            self._take_due_grant()
+            self._catch_up()
         return self._grants.now
 
-    def _take_due_grant(self) -> None:
+    def _catch_up(self) -> None:
         """Take the grant that a new snapshot of this thread needs."""
         self._transactions.take_deferred_grant()
         if self._grants.lease.is_behind and stopping.thread.may_wait and not self._transactions.is_in_loop():
             with suppress(NotLeader):  # the next call of a client is refused
                 self._transactions.catch_up()
-
-    def catch_up(self) -> None:
-        self._transactions.catch_up(CATCH_UP_S)
 
     def led(self, group: int) -> Participant | None:
         leadership = self._leaderships.get(group)

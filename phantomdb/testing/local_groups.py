@@ -135,9 +135,6 @@ class LocalGroups:
     def now(self) -> int:
         return self._now
 
-    def catch_up(self) -> None:
-        """Does nothing: all commits are this node's own."""
-
     def led(self, group: int) -> Participant | None:
         return self.participants[group] if group in self._led else None
 

@@ -38,9 +38,14 @@ logger = logging.getLogger("phantomdb.cluster")
 _decode_request = msgpack.Decoder(Request | Sample).decode
 
 
-def fragments_of(root: Callable[[], QueryEngine]) -> Fragments:
-    """Returns the `fragments` of a node's participants. They share the DuckDB and the limits of its root."""
-    return lambda participant, snapshot, data: root().shared(FragmentRuns, root()).answer(participant, snapshot, data)
+def fragments_of(root: Callable[[], QueryEngine], catch_up: Callable[[], object] = lambda: None) -> Fragments:
+    """Returns the `fragments` of a node's participants. They share the DuckDB and the limits of its root. `catch_up`
+    readies the node for transactions of the calling thread, as before a client's call."""
+
+    def answer(participant: Participant, snapshot: int, data: bytes) -> bytes:
+        return root().shared(FragmentRuns, root(), catch_up).answer(participant, snapshot, data)
+
+    return answer
 
 
 class _Run:
@@ -90,8 +95,8 @@ class _Run:
 class FragmentRuns:
     """The runs in all groups that one node leads. Any thread may use it."""
 
-    def __init__(self, root: QueryEngine) -> None:
-        self._root, self._mutex = root, threading.Lock()
+    def __init__(self, root: QueryEngine, catch_up: Callable[[], object] = lambda: None) -> None:
+        self._root, self._catch_up, self._mutex = root, catch_up, threading.Lock()
         self._groups: dict[int, GroupQueries] = {}
         self._runs: dict[tuple[Participant, bytes], _Run] = {}
         self._is_watching = False
@@ -147,6 +152,7 @@ class FragmentRuns:
     def _run(self, run: _Run, participant: Participant, snapshot: int, request: Start | Build) -> None:
         try:
             if isinstance(request, Build):
+                self._catch_up()
                 run.give(answer_build(self._root, request, run.cancellation))
             else:
                 self._group(participant, request).run(snapshot, request, run.cancellation, run.give)

@@ -95,9 +95,6 @@ class FragmentWork:
 
 def answer_build(root: QueryEngine, request: Build, cancellation: Cancellation) -> Answer:
     """Runs one round of a build at a group's leader. `root` is the engine of that node."""
-    if (routing := root.store.engine.routing) is None:
-        raise Declined
-    routing.router.catch_up()  # this node's catalog may lack the index yet
     item, share = BuildIndex(request.table, request.index), RowShare(request.rule, request.hash_slots)
     with context.use(root.background_context(item.table)):
         built = build_share(root.tables, item, share, request.start, cancellation.check)

@@ -111,9 +111,6 @@ class Router(Protocol):
         conflict. The engine takes its visible timestamp if that is newer. The engine calls this for each snapshot,
         unless this node leads the root and nothing is sharded."""
 
-    def catch_up(self) -> None:
-        """Makes now() include all commits that were acknowledged anywhere before. A client's call needs none."""
-
     def led(self, group: int) -> LedGroup | None:
         """Returns the group's Participant if this node leads the group under its lease. The caller is about to read
         from it."""

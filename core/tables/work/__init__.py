@@ -192,7 +192,7 @@ def _build_all(rows: RowTransaction, item: BuildIndex, groups: GroupWork | None)
     start, stop = layout.range()
     going_on = None if groups is not None and _add_selected_entries(rows, writer, index, groups) else start
     while going_on is not None:
-        _, going_on = _add_entries(rows, writer, index, going_on, stop)
+        _, going_on = _add_entries(rows, writer, index, going_on, stop, BATCH_ROWS)
     rows.catalog = catalog_constraints.set_index_state(rows.catalog, item.table, item.index, IndexState.PUBLIC)
 
 
@@ -232,19 +232,19 @@ def _prefetch_entries(core: TransactionCore, index: IndexLayout, found: Iterable
 
 
 def _add_entries(
-    rows: RowTransaction, writer: TableWriter, index: IndexLayout, start: bytes, stop: bytes
+    rows: RowTransaction, writer: TableWriter, index: IndexLayout, start: bytes, stop: bytes, most: int
 ) -> tuple[int, bytes | None]:
-    """Adds the entries of the next rows from `start` on; returns (number of rows, key to continue from, or None at the
-    end)."""
+    """Adds the entries of the next rows from `start` on, `most` of them if they are plain. Returns (number of rows, key
+    to continue from, or None at the end)."""
     layout, core = writer.layout, rows.transaction.core
     is_alive = rows.life_test(layout)
     if index.index.is_unique and core.engine.has_rules:
-        pairs = rows.space.scan(start, stop, False, BATCH_ROWS if index.plain else SLOW_BATCH_ROWS)
+        pairs = rows.space.scan(start, stop, False, most if index.plain else SLOW_BATCH_ROWS)
         _prefetch_entries(core, index, ((layout.decode(key, record, core), key[ID_BYTES:]) for key, record in pairs))
     if is_alive is None and not index.index.is_exclusion:
         mark, added = core.mark(), None
         if index.plain is not None:
-            added = layout.format.add_entries(core, index.plain, start, stop, BATCH_ROWS)
+            added = layout.format.add_entries(core, index.plain, start, stop, most)
         elif (documents := index.document_index()) is not None:
             plain = DocumentRows(core.engine, layout.keys.prefix, layout.keys.codec, (), None)
             if (progress := plain.add_entries(core, documents, start, stop, SLOW_BATCH_ROWS)) is not None:
@@ -361,6 +361,7 @@ def build_share(
     no row on the one that leads the share's group. Returns None if the index is not being built here, or the table has
     another rule. Raises as build_index(), but drops nothing."""
     deadline, (first, stop) = time.monotonic() + ROUND_S, id_range(item.table)
+    most = -(-BATCH_ROWS // 4)  # more would commit in pieces, which go into the log twice
 
     def batch(start: bytes, transaction: KeyTransaction) -> Built | None:
         check()
@@ -373,7 +374,7 @@ def build_share(
         writer, total = statement.writer(item.table, is_upkeep=True), 0
         while True:  # a commit for a few entries would move more bytes than they have
             with routing.fetching.confined(_ROWS + start, _ROWS + stop, share.hash_slots):
-                count, reached = _add_entries(rows, writer, writer.layout.index(item.index), start, stop)
+                count, reached = _add_entries(rows, writer, writer.layout.index(item.index), start, stop, most)
             total += count
             is_full = total >= BATCH_ROWS or transaction.core.write_count >= SLOW_BATCH_ROWS
             if reached is None or is_full or time.monotonic() >= deadline:
@@ -403,7 +404,9 @@ def _batch(
     start = rows.catalog_space.get(progress_key) or start
     if (built := rounds.run(rows, start, stop)) is None:
         statement = RowStatement(rows)
-        built = Built(*_add_entries(rows, statement.writer(table, is_upkeep=True), layout.index(index), start, stop))
+        built = Built(
+            *_add_entries(rows, statement.writer(table, is_upkeep=True), layout.index(index), start, stop, BATCH_ROWS)
+        )
         statement.finish()
     count, reached = built
     if count:

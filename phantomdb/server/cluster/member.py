@@ -131,7 +131,9 @@ class Member:
         self.supervisor, self._membership = controller.supervisor, controller.membership
         if keys is not None:
             self._keep_keys(keys, transport)
-        self.transactions.agent.serving.fragments = fragments_of(lambda: served.database.queries)
+        self.transactions.agent.serving.fragments = fragments_of(
+            lambda: served.database.queries, partial(self._current_term, False, 0.0, False)
+        )
         self.router = ClusterRouter(self.transactions, self.groups)
         self.router.attach(served.database.store)
         served.database.store.allowed_format = self._allowed_format

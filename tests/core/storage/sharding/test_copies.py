@@ -100,7 +100,7 @@ def test_what_is_committed_during_the_copy_is_there_afterwards(
     assert db.sql(ALL).fetchall() == whole.sql(ALL).fetchall()
     assert (ROOT in counts(db, groups, "item")) == (meanwhile == "no clause")
     assert_nothing_is_left(db, groups)
-    assert db.sql(f"SELECT * FROM item AS OF {start} ORDER BY id").fetchall() == before
+    assert db.sql(f"SELECT * FROM item AS OF SYSTEM TIME {start} ORDER BY id").fetchall() == before
 
 
 def test_the_copies_of_a_dropped_table_are_removed(
