@@ -174,7 +174,7 @@ def _define_with_work(session: SessionState, rows: RowTransaction, change: Chang
     groups = session.engine.tables.group_work()
     change, later = row_work.put_off_builds(rows, change, own, groups)
     for item in change.work:
-        if isinstance(item, MoveRows) and groups is not None and item.table not in session.private_objects:
+        if isinstance(item, MoveRows) and groups is not None and item.table not in own:
             from phantomdb.core.tables.sharding import put_off_move
 
             if put_off_move(session.engine.tables, rows, change.catalog.table(item.table)):
