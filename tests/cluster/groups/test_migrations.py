@@ -1,0 +1,78 @@
+"""Indexes are built and tables are sharded on running nodes, while clients write and leaders are lost."""
+
+from __future__ import annotations
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import pytest
+
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import UniqueViolation
+from phantomdb.core.query.fragments.definitions import FragmentWork
+from phantomdb.core.storage.sharding import moves
+from phantomdb.core.storage.sharding.copier import Copier
+from phantomdb.core.tables import sharding, work
+from tests.support.cluster.servers import eventually, spread, status
+from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster
+
+pytestmark = [pytest.mark.slow, pytest.mark.heavy]
+
+
+def test_all_nodes_build_an_index_for_the_groups_that_they_lead(
+    three: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def noted(*given: object) -> object:
+        rounds.append(built := build(*given))
+        return built
+
+    build, rounds = FragmentWork.build, list[object]()
+    monkeypatch.setattr(FragmentWork, "build", noted)
+    monkeypatch.setattr(work, "SMALL_TABLE_ROWS", 10)
+    three.sharded_accounts()
+    eventually(three.leaders_are_as_mapped)
+    with three.connect() as db:
+        for _ in range(20):  # a leader may change, and its round is then declined
+            db.sql("DROP INDEX IF EXISTS rich; CREATE INDEX rich ON account (money, id) WHERE id > 10")
+            if rounds[-1] is not None:
+                break
+        assert rounds[-1] is not None
+        with pytest.raises(UniqueViolation):
+            db.sql("CREATE UNIQUE INDEX ON account (money)")
+        assert db.verify()["index_entries"] == ACCOUNTS - 10
+
+
+def test_the_next_leader_finishes_a_move_with_all_writes(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    is_copied, may_go_on, follow = threading.Event(), threading.Event(), Copier.follow
+
+    def pausing(copier: Copier, snapshot: int = 0) -> None:
+        follow(copier, snapshot)
+        if not is_copied.is_set():
+            is_copied.set()
+            may_go_on.wait()
+
+    def shard() -> None:
+        with three.connect(follower) as own, suppress(PhantomError):  # its node loses the leader
+            own.sql("ALTER TABLE account PARTITION BY HASH (id)")
+
+    spread(three.any)
+    monkeypatch.setattr(sharding, "SMALL_TABLE_BYTES", 100)
+    monkeypatch.setattr(Copier, "follow", pausing)
+    leader = status(three.any)["leader"]
+    follower = leader % 3 + 1
+    with three.connect(follower) as db, ThreadPoolExecutor(1) as threads:
+        db.sql("CREATE TABLE account (id int PRIMARY KEY, money int, note bytea)")
+        db.sql(f"INSERT INTO account SELECT n, 1 FROM generate_series(1, {ACCOUNTS + 5}) n")
+        altered = threads.submit(shard)
+        try:
+            assert is_copied.wait(120)
+            db.sql(f"UPDATE account SET money = 100; DELETE FROM account WHERE id > {ACCOUNTS}")
+            three.stop(leader)
+            altered.result()
+            eventually(lambda: not moves.pending(three.groups(follower).node.root.store.engine))
+        finally:
+            may_go_on.set()
+        assert "Groups: all 4" in str(eventually(lambda: db.sql("EXPLAIN SELECT * FROM account").fetchall()))
+    three.start(leader)
+    eventually(three.is_whole)
