@@ -33,7 +33,7 @@ from phantomdb.core.query.fragments.portable import portable, query_of, table_fo
 from phantomdb.core.query.planning.trips import is_for_one_group
 from phantomdb.core.storage.sharding.pushdown import ShardedRanges
 from phantomdb.core.storage.sharding.router import HashSlotsMoved
-from phantomdb.core.tables.work import CONFLICTING_ROWS, build_share
+from phantomdb.core.tables.work import build_share
 from phantomdb.core.tables.work.in_groups import Built, RowShare, rule_of
 
 if TYPE_CHECKING:
@@ -86,7 +86,7 @@ class FragmentWork:
         try:
             with closing(pieces_of(ranges, starts)) as pieces:
                 return {shares[share]: _decode_built(b"".join(answer.rows or ())) for share, answer in pieces}
-        except (StatementCancelled, *CONFLICTING_ROWS):
+        except StatementCancelled:
             raise
         except _DECLINED:
             self._engine.shortcuts.missed("fragment_declined")

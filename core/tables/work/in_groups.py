@@ -50,7 +50,7 @@ class GroupWork(Protocol):
         self, rows: RowTransaction, item: BuildIndex, start_of: Callable[[RowShare], bytes]
     ) -> dict[RowShare, Built] | None:
         """Has the leader of each group run build_share() from the key start_of(its share) on. Returns None if a
-        group declines. Raises CONFLICTING_ROWS."""
+        group declines or meets an error."""
 
 
 def rule_of(rows: RowTransaction, table: int) -> bytes:
