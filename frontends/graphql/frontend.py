@@ -338,7 +338,7 @@ class GraphqlSession:
         try:
             document = self._cache.text_of(text, extensions, self.limits, self.stored, may_parse=False)
             request = _known_mutation(cached, document, variables or {}, operation_name)
-            return request and hash_slot_of(request, cached.schema.catalog, engine.shared(FunctionBodies))
+            return request and hash_slot_of(self.session, request, cached.schema.catalog, engine.shared(FunctionBodies))
         except (GraphQLError, PhantomError, RecursionError):  # its run reports it
             return None
 

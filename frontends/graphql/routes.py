@@ -3,8 +3,8 @@
     insertTask(rows: [{org: 7 ...} ...])     updateTask(where: {org: {eq: 7}} ...)     deleteTaskByOrgAndId(org: 7 ...)
     closeTasks(org: 7)                       a function, by the statements of its body
 
-The first field that names one decides. As for SQL (core/query/planning/routes.py) it is a hint: any node gives the same
-answer.
+The first field that names one decides, or else the first whose table has a policy that does. As for SQL
+(core/query/planning/routes.py) it is a hint: any node gives the same answer.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from phantomdb.core.access.routes import hash_slot_by_policies
 from phantomdb.core.catalog.objects import Place
 from phantomdb.core.catalog.sharding import is_sharded_by_row_number, shard_places
 from phantomdb.core.errors.statements import QueryError
@@ -27,6 +28,7 @@ from phantomdb.frontends.graphql.fields.writing import stored_value
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.graphql.operations import CompiledOperation, Request
     from phantomdb.frontends.graphql.planning.compiler import Arguments
     from phantomdb.frontends.graphql.schema.model import Attribute
@@ -35,7 +37,7 @@ FRESH_S = 10.0  # of the route of a call: more of its body may have been planned
 _NOT_A_VALUE = (QueryError, ArithmeticError, TypeError, ValueError)  # the mutation's own run reports it
 
 
-def hash_slot_of(request: Request, catalog: Catalog, bodies: FunctionBodies) -> int | None:
+def hash_slot_of(session: Session, request: Request, catalog: Catalog, bodies: FunctionBodies) -> int | None:
     """Returns None if no field names one hash slot. May raise GraphQLError for wrong arguments."""
     with suppress(*_NOT_A_VALUE):
         for field in request.compiled.fields:
@@ -50,6 +52,12 @@ def hash_slot_of(request: Request, catalog: Catalog, bodies: FunctionBodies) -> 
                     for type_, given in route
                 ]
                 return hash_slot_function([int(type_.kind) for type_, _ in route])(values)
+        changed = [
+            field.schema_field.entity for field in request.compiled.fields if isinstance(field, CompiledMutation)
+        ]
+        for entity in changed:
+            if not entity.is_view and (hash_slot := hash_slot_by_policies(session, catalog, entity.table)) is not None:
+                return hash_slot
     return None
 
 

@@ -19,11 +19,13 @@ from starlette.responses import Response
 from phantomdb.core.errors.statements import InvalidTransactionState
 from phantomdb.core.files.export import write as transfer
 from phantomdb.core.query.result.portions import portions
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.json_values import converted, encode, lines
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
 from phantomdb.server.routes.streams import BATCH_ROWS, FILE_FORMATS, Pieces, streamed, wanted
+from phantomdb.server.service import RequestSession
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream
@@ -73,18 +75,29 @@ async def post(call: Call[Statement]) -> Response:
 
 async def _offer(call: Call[Statement], offer: Callable[[int, bool], None]) -> None:
     """Tells the relay of a sharded cluster the hash slot of the request. `offer` raises if another node answers."""
-    from phantomdb.frontends.sql.routes import NotLearned, TextRoutes
+    from phantomdb.frontends.sql.routes import Destination, NotLearned, TextRoutes
 
     service, text, parameters = call.service, call.body.sql, call.body.parameters
     routes = service.database.queries.shared(TextRoutes)
-    names = TARGET.get().database, service.caller(call.request).role
-    find = partial(routes.find, names, text, partial(getitem, parameters))
+    caller = service.caller(call.request)
+    names, parameter = (TARGET.get().database, caller.role), partial(getitem, parameters)
+    has_policies, of_policies = isinstance(caller.role, str), (*names, "policies")
+
+    def find() -> Destination | None:
+        if (found := routes.find(names, text, parameter)) is not None or not has_policies:
+            return found
+        request_session = RequestSession(service, caller, None, Cancellation())
+        return request_session.in_loop(partial(routes.find, of_policies, text, parameter))
+
+    def learn(session: Session) -> None:
+        routes.learn(names, session.frontend("sql"), text, lambda _: parameters)
+        if has_policies:
+            routes.learn(of_policies, session.frontend("sql"), text, lambda _: parameters, by_policies=True)
+
     try:
         destination = find()
     except NotLearned:
-        await service.run(
-            call.request, lambda session: routes.learn(names, session.frontend("sql"), text, lambda _: parameters)
-        )
+        await service.run(call.request, learn)
         destination = None
         with suppress(NotLearned):
             destination = find()

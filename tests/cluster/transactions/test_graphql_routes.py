@@ -80,6 +80,27 @@ def test_a_mutation_names_its_tenant(cluster: Cluster, offers: Offers, field: st
         assert offers(f"mutation {{ {field.replace('$org', str(org))} }}") == [hash_slot(Kind.INT, org)]
 
 
+def test_a_tenant_that_only_a_policy_names_is_routed(cluster: Cluster, offers: Offers) -> None:
+    nodes, client = cluster
+    claim = "(current_setting('request.jwt.claims')::jsonb ->> 'org')::int"
+    text = f"""CREATE TABLE memo (org int DEFAULT {claim}, id int, n int, PRIMARY KEY (org, id))
+                   PARTITION BY HASH (org);
+               CREATE ROLE member; GRANT ALL ON memo TO member; ALTER TABLE memo ENABLE ROW LEVEL SECURITY;
+               CREATE POLICY own ON memo USING (org = {claim})"""
+    client.post("/sql", json={"sql": text}).raise_for_status()
+    headers = client.headers.copy()
+    try:
+        for org in map(next, map(tenants_at, nodes)):
+            client.headers.update({"PhantomDB-Role": "member", "PhantomDB-Claims": f'{{"org": {org}}}'})
+            for field in (
+                "updateMemo(where: {id: {eq: 1}}, inc: {n: 1}) { id }",
+                "insertMemo(rows: {id: 1}) { id } deleteMemo(where: {id: {eq: 1}}) { id }",
+            ):
+                assert offers(f"mutation {{ {field} }}") == [hash_slot(Kind.INT, org)]
+    finally:
+        client.headers = headers
+
+
 def test_a_key_without_the_tenant_names_its_entry(offers: Offers) -> None:
     assert offers('mutation { insertTicket(rows: {shop: "a"}) { id } }') == [hash_slot(Kind.TEXT, "a")]
     assert offers("mutation { deleteTicketById(id: 7) { id } }") == [hash_slot(Kind.INT, 7)]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import partial
@@ -14,6 +15,8 @@ import pytest
 from starlette.requests import ClientDisconnect
 
 from phantomdb.core.errors import GroupUnavailable, NotLeader
+from phantomdb.core.query.planning.routes import hash_slot_function
+from phantomdb.core.values import Kind
 from phantomdb.frontends.sql.routines import transactions
 from phantomdb.server.cluster import relay
 from phantomdb.server.cluster.member import Member
@@ -53,6 +56,30 @@ def test_sql_runs_at_the_leader_of_its_rows(cluster: tuple[list[Nearby], httpx.C
         assert post(client, INSERT, [org, 1])["rows"] == there
         assert post(client, f"DELETE FROM task WHERE org = {org}; SELECT {HERE}")["rows"] == there
         assert post(client, INSERT, [org, None])["error"]["code"] == "not_null_violation"
+
+
+def test_a_tenant_that_only_a_policy_names_is_routed(
+    cluster: tuple[list[Nearby], httpx.Client], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def as_member(org: object, text: str, parameters: object = ()) -> Any:
+        headers = {"PhantomDB-Role": "member", "PhantomDB-Claims": json.dumps({"org": org})}
+        return client.post("/sql", json={"sql": text, "parameters": parameters}, headers=headers).json()
+
+    nodes, client = cluster
+    post(
+        client,
+        """CREATE TABLE memo (org int PRIMARY KEY, n int) PARTITION BY HASH (org);
+           CREATE ROLE member; GRANT ALL ON memo TO member; ALTER TABLE memo ENABLE ROW LEVEL SECURITY;
+           CREATE POLICY own ON memo USING (org = (current_setting('request.jwt.claims')::jsonb ->> 'org')::int)""",
+    )
+    told, offer, update = list[int](), relay._offer, "UPDATE memo SET n = ? RETURNING org"
+    monkeypatch.setattr(relay, "_offer", lambda *given: (told.append(given[1]), offer(*given)))
+    for org in map(next, map(tenants_at, nodes)):
+        for text in ("INSERT INTO memo VALUES (?) RETURNING org", update):
+            told.clear()
+            assert as_member(org, text, [org])["rows"] == [[org]]
+            assert told == [hash_slot_function([int(Kind.INT)])([org])]
+    assert as_member("no number", update, [1])["error"]["code"] == "invalid_text_representation"
 
 
 def test_a_body_that_is_cut_short_is_not_passed_on_as_whole() -> None:
