@@ -17,7 +17,7 @@ import threading
 import weakref
 from collections.abc import Callable, Mapping
 from dataclasses import fields, replace
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.upkeep import needs_upkeep
@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.memory_disk import MemoryDisk
+    from phantomdb.core.tables.work.in_groups import GroupWork
 
 _NOT_WRITABLE = {errno.EACCES, errno.EPERM, errno.EROFS}
 _ADDRESS = re.compile(r"(?>.*?://).*|[\w.-]+:\d+")
@@ -97,6 +98,7 @@ class Instance:
                 from phantomdb.core.query.engine import QueryEngine
 
                 self._queries = QueryEngine(self.store, self.shortcuts, self.session)
+                self._queries.tables.group_work = partial(_group_work, weakref.ref(self._queries))
                 if self.store.replica is None and not (self.store.options.read_only or self.store.is_attached):
                     self.rebuild_outdated()
                 elif self.store.options.read_only and self._queries.may_have_outdated_keys():
@@ -312,3 +314,11 @@ def _watch_end_of_worker(_pid: int) -> None:
 
 
 atexit.register(_abandon_all)
+
+
+def _group_work(engine: weakref.ref[QueryEngine]) -> GroupWork | None:
+    if (alive := engine()) is None or not alive.store.engine.has_rules:
+        return None
+    from phantomdb.core.query.fragments.definitions import FragmentWork
+
+    return FragmentWork(alive)

@@ -11,9 +11,8 @@ import os
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable
-from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
-from weakref import WeakMethod, ref
+from weakref import WeakMethod
 
 from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table
 from phantomdb.core.catalog.upkeep import needs_upkeep
@@ -41,7 +40,6 @@ if TYPE_CHECKING:
     from phantomdb.core.support.shortcuts import Shortcuts
     from phantomdb.core.support.temporary import TemporaryFolder
     from phantomdb.core.tables.upkeep import Upkeep
-    from phantomdb.core.tables.work.in_groups import GroupWork
 
 T = TypeVar("T")
 
@@ -91,14 +89,6 @@ class _Part(Generic[T]):
             return value
 
 
-def _group_work(engine: ref[QueryEngine]) -> GroupWork | None:
-    if (alive := engine()) is None or not alive.store.engine.has_rules:
-        return None
-    from phantomdb.core.query.fragments.definitions import FragmentWork
-
-    return FragmentWork(alive)
-
-
 @old_members(figures="statistics")
 class QueryEngine:
     """What all sessions of a database share. It is created on first use, and all threads may use it."""
@@ -112,7 +102,6 @@ class QueryEngine:
         self._open_session = None if open_session is None else WeakMethod(open_session)
         self.store, self.shortcuts, self.transaction_bytes = store, shortcuts, store.transaction_bytes
         self.tables = TableStore(store)
-        self.tables.group_work = partial(_group_work, ref(self))
         self.limits = account.Limits.of(store.options)
         account.assume(self.limits)
         self.plan_bytes = 0  # about what the plans in the shared caches take

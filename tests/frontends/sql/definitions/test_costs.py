@@ -231,7 +231,7 @@ def test_what_no_row_can_break_or_notice_reads_none(
     db.sql(FILLED)
     calls = calls_of(monkeypatch, work, "execute")
     db.sql(f"ALTER TABLE t {action}")
-    assert {type(item) for _, items in calls for item in items} <= {DropStatistics}
+    assert {type(item) for _, items, _ in calls for item in items} <= {DropStatistics}
 
 
 @pytest.mark.slow
