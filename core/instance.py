@@ -17,7 +17,7 @@ import threading
 import weakref
 from collections.abc import Callable, Mapping
 from dataclasses import fields, replace
-from functools import cache, partial
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.upkeep import needs_upkeep
@@ -97,8 +97,7 @@ class Instance:
                 self.store.check_usable()
                 from phantomdb.core.query.engine import QueryEngine
 
-                self._queries = QueryEngine(self.store, self.shortcuts, self.session)
-                self._queries.tables.group_work = partial(_group_work, weakref.ref(self._queries))
+                self._queries = QueryEngine(self.store, self.shortcuts, self.session, _group_work)
                 if self.store.replica is None and not (self.store.options.read_only or self.store.is_attached):
                     self.rebuild_outdated()
                 elif self.store.options.read_only and self._queries.may_have_outdated_keys():
@@ -316,9 +315,7 @@ def _watch_end_of_worker(_pid: int) -> None:
 atexit.register(_abandon_all)
 
 
-def _group_work(engine: weakref.ref[QueryEngine]) -> GroupWork | None:
-    if (alive := engine()) is None or not alive.store.engine.has_rules:
-        return None
+def _group_work(engine: QueryEngine) -> GroupWork:
     from phantomdb.core.query.fragments.definitions import FragmentWork
 
-    return FragmentWork(alive)
+    return FragmentWork(engine)

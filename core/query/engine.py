@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from phantomdb.core.support.shortcuts import Shortcuts
     from phantomdb.core.support.temporary import TemporaryFolder
     from phantomdb.core.tables.upkeep import Upkeep
+    from phantomdb.core.tables.work.in_groups import GroupWork
 
 T = TypeVar("T")
 
@@ -96,12 +97,17 @@ class QueryEngine:
     is_of_group = False  # it runs fragments on the store of a group: fragments/group.py
 
     def __init__(
-        self, store: LocalStore, shortcuts: Shortcuts, open_session: Callable[[str], CallingSession] | None = None
+        self,
+        store: LocalStore,
+        shortcuts: Shortcuts,
+        open_session: Callable[[str], CallingSession] | None = None,
+        group_work: Callable[[QueryEngine], GroupWork] | None = None,
     ) -> None:
         """`open_session`: a method of the database, which the engine does not keep open."""
         self._open_session = None if open_session is None else WeakMethod(open_session)
         self.store, self.shortcuts, self.transaction_bytes = store, shortcuts, store.transaction_bytes
         self.tables = TableStore(store)
+        self._group_work = group_work
         self.limits = account.Limits.of(store.options)
         account.assume(self.limits)
         self.plan_bytes = 0  # about what the plans in the shared caches take
@@ -151,7 +157,7 @@ class QueryEngine:
         work pending."""
         from phantomdb.core.tables.upkeep import Upkeep
 
-        return Upkeep(self.tables, self.background_context)
+        return Upkeep(self.tables, self.background_context, self.group_work)
 
     @property
     def has_older_nodes(self) -> bool:
@@ -192,6 +198,10 @@ class QueryEngine:
         from phantomdb.core.query.sessions.routines import DetachedRoutines
 
         return DetachedRoutines(self._new_session, lambda: self.tables.catalogs.as_of(0), caller, table)
+
+    def group_work(self) -> GroupWork | None:
+        """Returns what does the work of definitions in the groups, or None if there are no groups."""
+        return self._group_work(self) if self._group_work is not None and self.store.engine.has_rules else None
 
     def background_context(self, table: int = 0) -> StatementContext:
         """Returns the context for computing the expressions of indexes without a session. Those of a `table` are

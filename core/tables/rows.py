@@ -49,7 +49,6 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.row_triggers import BlockTrigger
-    from phantomdb.core.tables.work.in_groups import GroupWork
 
 MAX_ROUNDS = 1024  # of deferred triggers that defer others
 _ROWS = bytes([ROWS_PREFIX])
@@ -148,7 +147,6 @@ class TableStore:
         self.layouts = LayoutCache(partial(_use_large_values, store))
         self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, self.layouts)
         self.moving = threading.Lock()  # of the thread that copies a table into the groups
-        self.group_work: Callable[[], GroupWork | None] = lambda: None  # None: there are no groups
 
     def rows(self, transaction: KeyTransaction) -> RowTransaction:
         """The rows and the catalog as the transaction sees them."""

@@ -38,6 +38,7 @@ from phantomdb.core.tables.work import CONFLICTING_ROWS, build_index, run_step, 
 
 if TYPE_CHECKING:
     from phantomdb.core.tables.rows import TableStore
+    from phantomdb.core.tables.work.in_groups import GroupWork
 
 OPTIONS_CHECK_S = 10.0  # a cluster may change sweep_interval_s while the thread waits
 RETRY_S = 1.0  # after a failure
@@ -55,9 +56,10 @@ class Upkeep:
         self,
         tables: TableStore,
         new_context: Callable[[int], context.StatementContext] = lambda _table: context.StatementContext(),
+        group_work: Callable[[], GroupWork | None] = lambda: None,
     ) -> None:
         """`new_context`: gives what is needed to run the functions that the indexes of a table call."""
-        self._tables, self._new_context = tables, new_context
+        self._tables, self._new_context, self._group_work = tables, new_context, group_work
         self._condition = threading.Condition()  # guards the fields below
         self._is_stopped = False
         self._waiting: list[BuildIndex] = []
@@ -233,7 +235,7 @@ class Upkeep:
             self._running[item] = 0
         try:
             with self._context(item.table):
-                build_index(self._tables, item.table, item.index, progress, check)
+                build_index(self._tables, item.table, item.index, progress, check, self._group_work())
         finally:
             with self._condition:
                 self._running.pop(item, None)

@@ -171,7 +171,7 @@ def _define_with_work(session: SessionState, rows: RowTransaction, change: Chang
         for table in tables | row_work.sharded_parents(rows, change.catalog, unguarded):
             cover_validated(rows.space, *id_range(table))
     own = {item.id for item in session.temporary.inside(change.catalog)}
-    groups = session.engine.tables.group_work()
+    groups = session.engine.group_work()
     change, later = row_work.put_off_builds(rows, change, own, groups)
     for item in change.work:
         if isinstance(item, MoveRows) and groups is not None and item.table not in own:

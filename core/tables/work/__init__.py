@@ -302,6 +302,7 @@ def build_index(
     index: int,
     progress: Callable[[int], None] | None = None,
     check: Callable[[], None] = lambda: None,
+    groups: GroupWork | None = None,
 ) -> None:
     """Completes a WRITE_ONLY index whose definition is committed, and makes it public, while others write. It may be
     stopped at any time; the next call continues from there. `progress(rows)`: called after each batch with the number
@@ -311,7 +312,7 @@ def build_index(
     CONFLICTING_ROWS: two rows break the constraint, and the index is dropped. RetryableConflict: no batch could commit
     for STEP_TIMEOUT_S.
     """
-    total, rounds = 0, _Rounds(tables, BuildIndex(table, index))
+    total, rounds = 0, _Rounds(groups, BuildIndex(table, index))
 
     def batch(transaction: KeyTransaction) -> tuple[int, bool]:
         check()
@@ -333,19 +334,19 @@ def build_index(
 class _Rounds:
     """The rounds of one build in the groups."""
 
-    def __init__(self, tables: TableStore, item: BuildIndex) -> None:
-        self._tables, self._item = tables, item
+    def __init__(self, groups: GroupWork | None, item: BuildIndex) -> None:
+        self._groups, self._item = groups, item
         self._reached: dict[RowShare, bytes] = {}
         self._passed = self._to_pass = 0
 
     def run(self, rows: RowTransaction, start: bytes, stop: bytes) -> Built | None:
         """Runs the next round for the rows between these keys. Returns None if the caller has to run a batch."""
-        if (groups := self._tables.group_work()) is None or not rows.is_sharded(self._item.table):
+        if self._groups is None or not rows.is_sharded(self._item.table):
             return None
         if self._to_pass:
             self._to_pass -= 1
             return None
-        built = groups.build(rows, self._item, lambda share: max(start, self._reached.get(share, start)))
+        built = self._groups.build(rows, self._item, lambda share: max(start, self._reached.get(share, start)))
         if built is None:
             self._to_pass = self._passed = min(2 * self._passed + 1, MOST_PASSED)
             return None

@@ -82,8 +82,8 @@ def test_opening_goes_on_with_a_build(mode: Any, monkeypatch: pytest.MonkeyPatch
     counts: list[int] = []
     build = work.build_index
 
-    def counted(tables: Any, table: int, index: int, progress: Any, check: Any) -> None:
-        build(tables, table, index, lambda rows: (counts.append(rows), progress(rows)), check)
+    def counted(tables: Any, table: int, index: int, progress: Any, *more: Any) -> None:
+        build(tables, table, index, lambda rows: (counts.append(rows), progress(rows)), *more)
 
     monkeypatch.setattr(upkeep, "build_index", counted)
     with house_of(image) as house:
@@ -199,13 +199,13 @@ def test_create_index_is_shown_and_handed_over(db: phantomdb.Database, monkeypat
     db.sql("INSERT INTO t SELECT i, i % 3 FROM generate_series(1, 20) i")
     build, seen = work.build_index, []
 
-    def broken(tables: Any, table: int, index: int, progress: Any, check: Any) -> None:
+    def broken(tables: Any, table: int, index: int, progress: Any, *more: Any) -> None:
         def stop(rows: int) -> None:
             progress(rows)
             seen.append(db.stats()["index_builds"])
             raise DiskFull
 
-        build(tables, table, index, progress if seen else stop, check)
+        build(tables, table, index, progress if seen else stop, *more)
 
     monkeypatch.setattr(upkeep, "build_index", broken)
     with pytest.raises(DiskFull):
