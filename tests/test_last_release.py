@@ -96,6 +96,7 @@ INTERNAL = [
         "test_a_replaced_function_and_a_renamed_label_leave_alone_what_does_not_use_them"
     ),
     "frontends/sql/definitions/test_costs.py::test_a_renamed_label_and_a_new_type_leave_other_entries_alone",
+    "frontends/sql/definitions/test_costs.py::test_what_no_row_can_break_or_notice_reads_none",
     "frontends/sql/definitions/test_statements.py::test_several_tables_are_dropped_together",
     "frontends/document/pipelines/test_plans.py::test_a_result_of_too_many_groups_is_left_to_the_stages",
     "frontends/sql/syntax/test_nodes.py",
