@@ -1,7 +1,7 @@
 """What the vector executor spends on long rows that exceed its memory.
 
-DuckDB compresses the blocks that it spills, and writes those of a sort or of array_agg several times. For short rows
-that still takes less time than the row executor needs, but for long ones two to four times as much.
+DuckDB compresses the blocks that it spills, and writes those of a sort, a window or array_agg several times. For short
+rows that still takes less time than the row executor needs, but for long ones up to four times as much.
 """
 
 from __future__ import annotations

@@ -132,7 +132,7 @@ class _Window:
         details: dict[str, Detail] = {"Items": list(self._calls.values())}
         if bounds:
             details["Run Condition"] = bounds
-        return PhysicalNode(
+        physical = PhysicalNode(
             "Incremental Window" if first_count else "Window",
             make,
             (*below.columns, *columns),
@@ -141,6 +141,12 @@ class _Window:
             [below, *self._preparer.subplans(expressions)],
             lambda: details,
         )
+        physical.kept = below.columns if not first_count and any(map(_sorts, self._calls.values())) else ()
+        return physical
+
+
+def _sorts(call: plan.WindowCall) -> bool:
+    return bool(call.partition_by or call.order_by)
 
 
 def _upper_bound(condition: plan.Expression, ranks: set[int]) -> plan.Call | None:

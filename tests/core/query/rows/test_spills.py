@@ -30,6 +30,8 @@ def db() -> Iterator[phantomdb.Database]:
         ("SELECT words FROM (SELECT body AS words, kind FROM event) e ORDER BY kind", True),
         ("SELECT kind, array_agg(body) FROM event GROUP BY kind", True),
         ("SELECT kind, string_agg(body, '') FROM event GROUP BY kind", True),
+        ("SELECT lag(body) OVER (PARTITION BY kind ORDER BY title) FROM event", True),
+        ("SELECT body, row_number() OVER () FROM event", False),
         ("SELECT title FROM event ORDER BY kind", False),
         ("SELECT note FROM event ORDER BY kind", False),  # they are long, but fit
         ("SELECT * FROM event ORDER BY kind LIMIT 10", False),
