@@ -2,8 +2,9 @@
 
 tpchgen-cli writes the tables as Parquet. Each engine then has a process of its own, which loads them into a new
 database and runs each query five times, or three with --answers-only. All answers must be DuckDB's: the first three
-may read rows or wait for copies. Memory is the peak resident size of the whole process. Disk is sampled twice a second,
-and includes temporary files that have no name. It needs Linux, and about 1.6 GB of disk for each unit of the scale.
+may read rows or wait for copies. A run counts by the processor time of all threads, so a busy machine will do. Memory
+is the peak resident size of the whole process. Disk is sampled twice a second, and includes temporary files that have
+no name. It needs Linux, and about 1.6 GB of disk for each unit of the scale.
 """
 
 from __future__ import annotations
@@ -82,9 +83,13 @@ class DuckDBOnFiles(DuckDB):
 @dataclass
 class Outcome:
     answers: dict[int, list[Rows]] = field(default_factory=dict)
-    best_s: dict[int, float] = field(default_factory=dict)
+    runs_s: dict[int, list[float]] = field(default_factory=dict)
     memory: int = 0
     disk: int = 0
+
+    @property
+    def best_s(self) -> dict[int, float]:
+        return {number: min(runs) for number, runs in self.runs_s.items()}
 
 
 def peak_memory() -> int:
@@ -151,9 +156,9 @@ def measure(
     for number in QUERIES:
         with step(f"query {number}", folder, outcome):
             for _ in range(runs):
-                began = time.perf_counter()
+                began = time.process_time()
                 outcome.answers.setdefault(number, []).append(answer(engine, query(number, scale)))
-                outcome.best_s[number] = min(outcome.best_s.get(number, math.inf), time.perf_counter() - began)
+                outcome.runs_s.setdefault(number, []).append(time.process_time() - began)
     engine.close()
     print(
         f"  peak memory {outcome.memory / MB:,.0f} MB, peak disk {outcome.disk / MB:,.0f} MB, disk after closing "
@@ -210,6 +215,9 @@ def main() -> int:
         theirs = in_process(peer, data, folder / "theirs", arguments.scale, {}, runs)
     if not arguments.answers_only:
         worst = max(QUERIES, key=lambda number: ours.best_s[number] / theirs.best_s[number])
+        later = {number: max(ours.runs_s[number][1:]) / max(theirs.runs_s[number][1:]) for number in QUERIES}
+        slowest = max(later, key=later.__getitem__)
+        print(f"from the second run on, query {slowest} has the worst ratio: {later[slowest]:.2f}")
         print("| | DuckDB | PhantomDB | ratio |\n|---|---|---|---|")
         for name, unit, figure in (
             ("sum of 22 queries", "ms", lambda outcome: 1000 * sum(outcome.best_s.values())),
