@@ -33,8 +33,10 @@ from phantomdb.core.plans.facts import COMMON, ELSEWHERE, LOCKS, ROUTINE, SUBQUE
 from phantomdb.core.plans.rewrite import renumbered
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.ahead import ahead, without_effects
+from phantomdb.core.query.rows.estimates import distinct_count
 from phantomdb.core.query.rows.groups import Collect, by_groups
 from phantomdb.core.query.rows.parts import (
+    GOOD_COST,
     ROW_COST,
     SORT_COST,
     Assembly,
@@ -129,9 +131,16 @@ def _grouping(preparer: Preparer, node: plan.Aggregate, below: PhysicalNode) -> 
     rows = max(1.0, below.rows * GROUPED_FRACTION) if node.keys else 1.0
     cost = below.cost + below.rows * cost
     physical = PhysicalNode("Aggregate", make, columns, rows, cost, [below, *subplans], details, loops=below.rows)
-    if gathered := {number for call, kind, _, _ in folds if kind == KEEP for number in facts(call).columns}:
-        physical.kept = [column for column in below.columns if column.id in gathered]
+    keeping = [call for call, kind, _, _ in folds if kind == KEEP or _remembers_most(preparer, node, call, below.rows)]
+    physical.kept = [column for column in below.columns if any(column.id in facts(call).columns for call in keeping)]
     return physical, collect
+
+
+def _remembers_most(preparer: Preparer, node: plan.Aggregate, call: plan.AggregateCall, row_count: float) -> bool:
+    """Whether the call is DISTINCT over many values that may be long, of which most differ."""
+    if not call.is_distinct or row_count <= GOOD_COST or call.arguments[0].type.kind not in _COLLECTIONS:
+        return False
+    return 2 * (distinct_count(preparer, node.input, call.arguments[0]) or 0.0) > row_count
 
 
 def _inputs(assembly: Assembly, call: plan.AggregateCall) -> list[RowExpression]:

@@ -17,8 +17,8 @@ ROWS = 12_000
 @pytest.fixture(scope="module")
 def db() -> Iterator[phantomdb.Database]:
     with phantomdb.open(":memory:", query_memory_bytes=16 << 20) as db:
-        db.sql("CREATE TABLE event (id int PRIMARY KEY, kind int, title text, note text, body text)")
-        values = "n, n % 7, md5(n::text), repeat('n', 500), repeat('b', 1500) || n"
+        db.sql("CREATE TABLE event (id int PRIMARY KEY, kind int, title text, note text, body text, same text)")
+        values = "n, n % 7, md5(n::text), repeat('n', 500), repeat('b', 1500) || n, repeat('s', 1500)"
         db.sql(f"INSERT INTO event SELECT {values} FROM generate_series(1, {ROWS}) n; ANALYZE event")
         yield db
 
@@ -32,6 +32,8 @@ def db() -> Iterator[phantomdb.Database]:
         ("SELECT kind, string_agg(body, '') FROM event GROUP BY kind", True),
         ("SELECT lag(body) OVER (PARTITION BY kind ORDER BY title) FROM event", True),
         ("SELECT body, row_number() OVER () FROM event", False),
+        ("SELECT count(DISTINCT body) FROM event", True),
+        ("SELECT count(DISTINCT same) FROM event", False),
         ("SELECT title FROM event ORDER BY kind", False),
         ("SELECT note FROM event ORDER BY kind", False),  # they are long, but fit
         ("SELECT * FROM event ORDER BY kind LIMIT 10", False),
