@@ -36,13 +36,6 @@ def effects_of(statement: plan.Statement, catalog: Catalog) -> Effects:
     )
 
 
-def may_reading_write(catalog: Catalog) -> bool:
-    """Whether a plain read of any table or view may write. For a node that forwards a request without binding it."""
-    relations = [item for item in catalog.objects.values() if isinstance(item, Table | View)]
-    scans: list[plan.Part] = [plan.Scan(relation.id, ()) for relation in relations]
-    return bool(_traits(scans, scans, catalog) & (EFFECTS | MODIFIES))
-
-
 def _traits(waiting: list[plan.Part], policies: list[plan.Part], catalog: Catalog) -> int:
     """Empties `waiting`, and returns its traits with those of the views and domains that it uses. Adds the conditions
     that guard.py may put on its tables to `policies`."""

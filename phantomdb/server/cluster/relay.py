@@ -23,7 +23,7 @@ import re
 import ssl
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
-from contextlib import closing, suppress
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from math import inf
@@ -32,7 +32,6 @@ from typing import TYPE_CHECKING
 
 from starlette.requests import ClientDisconnect
 
-from phantomdb.core.access.effects import may_reading_write
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.server import failures
 from phantomdb.server.cluster.succession import Subscribers, Succession, term_of
@@ -43,7 +42,6 @@ from phantomdb.server.service import MAX_STALENESS_S, PATIENCE_S, TERM
 if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-    from phantomdb.core.database import Database
     from phantomdb.core.storage.term import Term
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.cluster.member import Member
@@ -261,7 +259,7 @@ class Relay:
                     async with self._succession.limit(member, attempt.term, grace_s):
                         await self._ask(attempt, scope, body, send)
                 is_lost = attempt.delivery is Delivery.UNKNOWN
-                is_idempotent = is_lost and await _is_idempotent(member, self._host.database, attempt, scope)
+                is_idempotent = is_lost and await _is_idempotent(member, attempt, scope)
                 if not attempt.delivery.must_run_again(is_idempotent=is_idempotent):
                     break
                 may_have_committed |= is_lost and scope["path"].endswith("/commit")
@@ -396,27 +394,21 @@ async def _attempt(member: Member) -> _Attempt:
         await asyncio.sleep(PAUSE_S)
 
 
-async def _is_idempotent(member: Member, database: Database, attempt: _Attempt, scope: Scope) -> bool:
+async def _is_idempotent(member: Member, attempt: _Attempt, scope: Scope) -> bool:
     """Whether a request that was lost with its leader may be sent to the next one."""
     if IDEMPOTENT.fullmatch(scope["path"]):
         return True
-    if scope["method"] in ("GET", "HEAD") and not (
-        scope["path"].startswith(STATEMENTS) and await asyncio.to_thread(_may_queries_write, database)
-    ):
+    is_inside = b"phantom-transaction" in dict(scope["headers"])
+    # Even a GraphQL query commits, if it reads a view that calls a function.
+    if scope["method"] in ("GET", "HEAD") and (is_inside or not scope["path"].startswith(STATEMENTS)):
         return True
-    if member.is_sharded and b"phantom-transaction" not in dict(scope["headers"]):
+    if member.is_sharded and not is_inside:
         return False  # without a transaction's receipt, a commit in groups leaves nothing in the root's log
     return (
         attempt.after is not None
         and scope["path"] != TRANSFER
         and await asyncio.to_thread(member.has_ended_at, attempt.term, attempt.after)
     )
-
-
-def _may_queries_write(database: Database) -> bool:
-    """Even a GraphQL query does, if it reads a view that calls a function."""
-    with closing(database.session()) as session:
-        return may_reading_write(session.catalog)
 
 
 async def _end(scope: Scope, send: Send) -> None:

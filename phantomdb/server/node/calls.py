@@ -14,6 +14,7 @@ import os
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -299,13 +300,17 @@ class Calls(SessionCalls):
             if running is not None:
                 self._cut_short = running
                 running.cancel()
-            self._peer.between_calls(lambda: self.placement.bound_term is over and self.lose_transaction())
+            self._peer.between_calls(partial(self._lose_transaction_of, over))
         return True
+
+    def _lose_transaction_of(self, over: Term) -> None:
+        if self.placement.bound_term is over:  # else a call has come first, and may have begun another
+            self.lose_transaction()
 
     def _is_loss_of_transaction(self, error: PhantomError) -> bool:
         """Whether the error comes from the end of a follower's term, and costs only the call's transaction. If the call
         may have taken effect, the session ends instead, and its receipt tells."""
-        term, effects = self.placement.bound_term, self.receipts and self.receipts.effects
+        term, effects = self.placement.bound_term, None if self.receipts is None else self.receipts.effects
         if term is None or not term.is_remote or effects is None or self._is_fence_deferred:
             return False
         if isinstance(error, StatementCancelled):

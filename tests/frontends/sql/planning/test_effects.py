@@ -7,7 +7,6 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.access.effects import may_reading_write
 from phantomdb.frontends.sql.effects import may_write
 from phantomdb.frontends.sql.routes import NotLearned, TextRoutes
 from phantomdb.frontends.sql.syntax.parse import split
@@ -72,10 +71,10 @@ def test_a_known_read_is_none_after_a_new_definition(db: phantomdb.Database, def
     db.sql("CREATE VIEW shown AS SELECT id FROM item")
     routes, text, session = TextRoutes(), "SELECT * FROM shown WHERE id = 1", db.session()
     routes.learn("", session.frontend("sql"), text, lambda _: ())
-    assert routes.find("", text, str).only_reads and not may_reading_write(session.catalog)
+    assert routes.find("", text, str).only_reads
     db.sql(definition)
     with pytest.raises(NotLearned):
         routes.find("", text, str)
     routes.learn("", session.frontend("sql"), text, lambda _: ())
     found = routes.find("", text, str)
-    assert not (found and found.only_reads) and may_reading_write(session.catalog)
+    assert not (found and found.only_reads)
