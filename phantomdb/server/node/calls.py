@@ -217,7 +217,8 @@ class Calls(SessionCalls):
             return call(*arguments).wire()
         except (NotLeader, CommitUnknown, RetryableConflict, StatementCancelled) as error:
             self._drop_download()
-            if self._is_loss_of_transaction(error) or (is_lost and isinstance(error, RetryableConflict)):
+            is_refusal = is_lost and isinstance(error, RetryableConflict) and not error.is_partly_committed
+            if is_refusal or self._is_loss_of_transaction(error):
                 raise TransactionLost(LOST) from None
             if isinstance(error, NotLeader) and host is not None:  # the term is over, or this node can only read
                 raise host.named(error) from None
