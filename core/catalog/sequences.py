@@ -30,7 +30,6 @@ from msgspec import DecodeError, msgpack
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.counters import Counter
-from phantomdb.core._ext.rows.work_limit import limited
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import FIRST_ID
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, LARGE_VALUES, counter_key, restart_key
@@ -89,7 +88,6 @@ class _Taken(threading.local):
 
     def __init__(self) -> None:
         self.last: dict[int, int] = {}  # see SequenceStore.noted()
-        self.journal: list[tuple[Sequence, int]] | None = None
 
 
 class SequenceStore:
@@ -362,25 +360,6 @@ class SequenceStore:
             return {}
         self._taken.last = {}
         return last
-
-    def journal(self) -> list[tuple[Sequence, int]] | None:
-        """The list to which the run of revocably() adds the values that it takes."""
-        return self._taken.journal
-
-    def revocably(self, run: Callable[..., T], *arguments: object) -> T:
-        """Calls `run` as an inline run (work_limit.pyx). If it raises or returns None, the values that it has taken are
-        given back."""
-        journal: list[tuple[Sequence, int]] = []
-        taken, result = self._taken, None
-        outer, taken.journal = taken.journal, journal
-        try:
-            return (result := limited(run, *arguments))
-        finally:
-            taken.journal = outer
-            if result is None:
-                self.take_back(journal)
-            elif outer is not None:
-                outer += journal
 
     # ---------------------------------------------------------------- between nodes
 

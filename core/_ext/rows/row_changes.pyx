@@ -39,7 +39,7 @@ from .spilling.spool cimport Spool, new_spool
 from .statement_end cimport finish
 from .write_rules cimport IndexRule, Operation
 from .writes cimport add
-from .work_limit cimport is_inline
+from .work_limit import journal
 
 cdef enum:
     MIN_SORTED_DELETES = 100
@@ -118,8 +118,8 @@ cdef class RowChange:
         writer.start(self.operation.rules, core, rows, self.numbers)
         writer.view_checks, writer.routines = view_checks, None if rows is None else rows.routines
         writer.unfinished = unfinished
-        if self.takes_numbers and is_inline():
-            writer.taken = self.numbers.journal()
+        if self.takes_numbers:
+            writer.taken = journal()
         return self.run_with(writer, Interleaved(source) if is_interleaved else source, tail, False)
 
     cpdef attempt(self, TransactionCore core, rows, source, tail, bint is_raw):
@@ -137,8 +137,8 @@ cdef class RowChange:
         except BaseException:
             self.numbers.take_back(writer.taken)
             raise
-        if is_inline() and (journal := self.numbers.journal()) is not None:
-            journal += writer.taken
+        if (taken := journal()) is not None:
+            taken += writer.taken
         return listed(changed)
 
     cdef object run_with(self, RowWriter writer, object source, object tail, bint is_raw):

@@ -3,11 +3,20 @@
 from collections.abc import Callable
 from typing import TypeVar, TypeVarTuple
 
+from phantomdb.core.catalog.objects import Sequence
+from phantomdb.core.catalog.sequences import SequenceStore
+
 _Result = TypeVar("_Result")
 _Arguments = TypeVarTuple("_Arguments")
 
 def limited(function: Callable[[*_Arguments], _Result], *arguments: *_Arguments) -> _Result:
     """Calls `function` inline. Expressions and aggregates raise WouldBlock at a long value, or when time is over."""
+
+def revocably(sequences: SequenceStore, function: Callable[[*_Arguments], _Result], *arguments: *_Arguments) -> _Result:
+    """limited(), but if `function` raises or returns None, the values in its journal() go back to their sequences."""
+
+def journal() -> list[tuple[Sequence, int]] | None:
+    """The list to which a run of revocably() adds the values that it takes; None outside of one."""
 
 def is_inline() -> bool: ...
 def require_thread() -> int:

@@ -15,13 +15,14 @@ from ..values.giving_up import WouldBlock
 
 cdef extern from *:
     """
-    typedef struct { int is_on; uint64_t look_ns, deadline_ns; } WorkLimit;
+    typedef struct { int is_on; uint64_t look_ns, deadline_ns; void *journal; } WorkLimit;
     static __thread WorkLimit phantomdb_work_limit;
     """
     ctypedef struct WorkLimit:
         bint is_on
         uint64_t look_ns             # on the monotonic clock: its time is not over before; 0: no function was called
         uint64_t deadline_ns         # in processor time; 0: not started
+        void *journal                # borrowed from revocably(); NULL: that is not running
     WorkLimit limit "phantomdb_work_limit"
 
 cdef enum:
@@ -40,6 +41,27 @@ def limited(function, *arguments):
         return function(*arguments)
     finally:
         limit_work(was_on)
+
+
+def revocably(sequences, function, *arguments):
+    cdef list taken = []
+    cdef void *outer = limit.journal
+    cdef bint was_on = limit_work(True)
+    result, limit.journal = None, <void *> taken
+    try:
+        result = function(*arguments)
+        return result
+    finally:
+        limit.journal = outer
+        limit_work(was_on)
+        if result is None:
+            sequences.take_back(taken)
+        elif outer != NULL:
+            (<list> outer).extend(taken)
+
+
+def journal():
+    return None if limit.journal == NULL else <list> limit.journal
 
 
 cpdef bint is_inline() noexcept:

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.rows.row_changes import RowChange
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, RowExpression
 from phantomdb.core._ext.rows.runs.changes import ScanChange, ValuesChange
-from phantomdb.core._ext.rows.work_limit import is_inline
-from phantomdb.core._ext.values.giving_up import GiveUp
+from phantomdb.core._ext.rows.work_limit import is_inline, revocably
+from phantomdb.core._ext.values.giving_up import GiveUp, WouldBlock
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, LOCKS, PARAMETER, facts, traits_of
 from phantomdb.core.plans.rewrite import walk
@@ -110,9 +110,12 @@ def _run_plan(
     """The plan would not give up by itself, however many rows it reads. So it has the limits of an inline run."""
     if (values := fits(parameters)) is None:
         return None
-    if not is_inline():
-        query.row_plan(core)  # an inline run cannot make one
-    found: list[Row] = sequences.revocably(query.few_rows, core, values, most_cost, None, rows)
+    try:
+        found: list[Row] = revocably(sequences, query.few_rows, core, values, most_cost, None, rows)
+    except WouldBlock:
+        if not is_inline():
+            query.row_plan(core)  # for the next run, since one with these limits cannot make or renew it
+        raise
     return len(found) if counts else found
 
 

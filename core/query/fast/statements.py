@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, NoReturn, Protocol
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.runs.statements import DirectRun, RunCounter
-from phantomdb.core._ext.rows.work_limit import is_inline, limited
+from phantomdb.core._ext.rows.work_limit import is_inline, limited, revocably
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core._ext.values.giving_up import OutOfTime, WouldBlock
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
@@ -181,7 +181,7 @@ class Prepared:
         sequences = SessionSequences(session, session.transaction_state.rows, self.catalog)
         try:
             with context.use(session.direct_context(self.catalog, sequences)):
-                result = session.engine.tables.sequences.revocably(direct.run, session, parameters)
+                result = revocably(session.engine.tables.sequences, direct.run, session, parameters)
         finally:
             if result is None:
                 session.sequence_values = numbers

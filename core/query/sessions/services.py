@@ -8,6 +8,7 @@ from math import inf
 
 from msgspec import Struct
 
+from phantomdb.core._ext.rows.work_limit import journal
 from phantomdb.core._ext.values.giving_up import WouldBlock
 from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
@@ -97,8 +98,8 @@ class SessionSequences(Struct, eq=False):
         elif sequence.id in session.engine.store.term.locks.strong:
             raise WouldBlock
         value = sequences.next(sequence)
-        if (journal := sequences.journal()) is not None:
-            journal.append((sequence, value))
+        if (taken := journal()) is not None:
+            taken.append((sequence, value))
         last = self._last_values() if session.running_changes else session.sequence_values
         last[sequence.id] = last[0] = value
         return value

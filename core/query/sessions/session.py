@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Literal, NoReturn, Self, TypeVar
 from weakref import ref
 
 from phantomdb.core import context as statement_context
-from phantomdb.core._ext.rows.work_limit import require_thread
+from phantomdb.core._ext.rows.work_limit import require_thread, revocably
 from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import (
@@ -678,10 +678,10 @@ class Session(SessionState):
     def run_inline(self, statement: Callable[[], T]) -> T:
         """Calls `statement` in a server's loop, if the session `may_run_inline`. After WouldBlock or any other error,
         the session is as it was before, and has given back its locks and the numbers of sequences."""
-        rows, sequences, numbers = self.transaction_state.rows, self._tables.sequences, self.sequence_values.copy()
+        rows, numbers = self.transaction_state.rows, self.sequence_values.copy()
         before = None if rows is None else (self.mark(), rows.has_read)
         try:
-            return sequences.revocably(statement)
+            return revocably(self._tables.sequences, statement)
         except BaseException:
             if rows is not None and before is not None and rows.transaction.is_open:
                 self.return_to(before[0])
