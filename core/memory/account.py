@@ -13,6 +13,7 @@ a forked child could inherit: threads that ask at the same moment may each get t
 
 from __future__ import annotations
 
+import gc
 import os
 import time
 import weakref
@@ -118,8 +119,8 @@ class Claim:
         own = sum([claim.memory_bytes for claim in claims() if claim.process_id == self.process_id]) - self.memory_bytes
         if size + own > most:
             raise OutOfQueryMemory(
-                f"the values that an aggregate keeps of one group need more than the {most >> 20} MiB that a session "
-                "may take: aggregate smaller groups, or raise memory_bytes"
+                f"the values of one group, array or distinct() need more than the {most >> 20} MiB that a session "
+                "may take: collect fewer at once, or raise memory_bytes"
             )
         if size + self._of_others() > self._limits.shared_bytes and self._shrink_caches is not None:
             shrink, self._shrink_caches = self._shrink_caches(), None
@@ -149,6 +150,8 @@ class Claim:
         if has_room():
             return True
         require_thread()
+        if not self._is_largest_at_work(held_by):
+            gc.collect()  # the traceback of a handled error may still refer to rows that nobody reads
         deadline = time.monotonic() + WAIT_S
         with stopping.waiting():
             while not has_room():

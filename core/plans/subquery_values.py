@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core._ext.rows.spilling.holding import Holding
 from phantomdb.core.plans.plan import Subquery, SubqueryKind
 from phantomdb.core.values import Value
 from phantomdb.core.values.ordering import sort_key
@@ -36,7 +37,9 @@ def derived(
 
 
 def first_column(rows: Iterable[Row]) -> list[Value]:
-    return [row[0] for row in rows]
+    """Raises OutOfQueryMemory, as array_agg() would."""
+    counted = Holding("array").counted
+    return [counted(row[0]) for row in rows]
 
 
 def deciding_rows(subquery: Subquery) -> Callable[[Iterable[Row]], list[Row]]:

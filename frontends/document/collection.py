@@ -20,6 +20,7 @@ from pymongo.operations import IndexModel, SearchIndexModel
 from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult
 
 from phantomdb.core._ext.rows.row_reader import STALE
+from phantomdb.core._ext.rows.spilling.holding import Holding
 from phantomdb.core.catalog.constraints import create_index, drop_index
 from phantomdb.core.catalog.kinds.dropping import drop_objects
 from phantomdb.core.catalog.work import Change
@@ -108,10 +109,11 @@ def _statement(method: Callable[Concatenate[Collection, P], T]) -> Callable[Conc
 
 def _distinct_values(documents: Iterable[Document], path: tuple[str, ...]) -> list[Any]:
     by_key: dict[OrderKey, object] = {}
+    counted = Holding("distinct").counted
     for document in documents:
         for value in path_values(document, path):
-            if value is not MISSING and not isinstance(value, Empty):
-                by_key.setdefault(order_key(value), value)
+            if value is not MISSING and not isinstance(value, Empty) and (key := order_key(value)) not in by_key:
+                by_key[key] = counted(value)
     return [by_key[order] for order in sorted(by_key)]
 
 

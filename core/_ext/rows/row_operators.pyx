@@ -31,6 +31,7 @@ from .row_expressions cimport EvaluationContext, RowExpression
 from .row_reader cimport is_current, items_of
 from .row_reader import STALE as _STALE
 from .spilling.spool cimport Spool, new_spool
+from .work_limit cimport require_thread
 
 cdef object _stale = _STALE
 
@@ -40,6 +41,10 @@ cdef enum:
 
 class TooManyRows(Exception):
     """A run has exceeded its read limit; another executor must take over."""
+
+
+cdef enum:
+    UNMEASURED_ROWS = 8              # a result with fewer does not count in the budget of memory
 
 
 def as_they_are(rows):
@@ -207,6 +212,29 @@ cdef class RowSource:
         return row
 
 
+cdef list first_rows(RowProgram program, Execution execution, Py_ssize_t count):
+    """A negative count asks for all."""
+    cdef list rows = []
+    while len(rows) != count and pull(program.root, execution):
+        rows.append(pick(execution.frame, program.outputs))
+    return rows
+
+
+cdef object all_rows(RowProgram program, Execution execution):
+    """A list, or a Spool if they are large. An inline run then gives up, since others wait for it."""
+    cdef list first = first_rows(program, execution, UNMEASURED_ROWS)
+    if len(first) < UNMEASURED_ROWS:
+        return first
+    cdef Spool spool = new_spool("result")
+    for row in first:
+        spool.append(row)
+    while pull(program.root, execution):
+        spool.append(pick(execution.frame, program.outputs))
+        if spool.claim is not None:
+            require_thread()
+    return spool.contents()
+
+
 @cython.final
 cdef class RowProgram:
     """A query ready to run: a tree of operators, and where in a frame of `width` the columns of its result are. For
@@ -227,30 +255,21 @@ cdef class RowProgram:
               bint is_profiled=False, consume=None):
         cdef RowSource source
         cdef Execution execution = self.execution(core)
-        cdef list rows
-        cdef Spool spool
         limit_reads(execution, read_limit, parameters)
         execution.check, execution.is_profiled = check, is_profiled
         if not open_execution(execution, version):
             return _stale
         try:
             self.start(execution, parameters)
-            if consume is None:
-                rows = []
-                while pull(self.root, execution):
-                    rows.append(pick(execution.frame, self.outputs))
-                return rows
-            if self.ignores_later_writes and consume is not _as_they_are:
+            if self.ignores_later_writes and consume is not None and consume is not _as_they_are:
                 source = RowSource.__new__(RowSource)
                 source.root, source.execution, source.outputs = self.root, execution, self.outputs
                 try:
                     return consume(source)
                 finally:
                     source.execution = None
-            spool = new_spool("result")
-            while pull(self.root, execution):
-                spool.append(pick(execution.frame, self.outputs))
-            return spool.contents() if consume is _as_they_are else consume(spool.contents())
+            rows = all_rows(self, execution) if consume is not None else first_rows(self, execution, -1)
+            return rows if consume is None or consume is _as_they_are else consume(rows)
         finally:
             try:
                 self.finish(execution)

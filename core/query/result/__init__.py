@@ -174,7 +174,8 @@ class Result(ResultFields):
         return table_of(self.names, self.types, self._all(), is_for_users=True)
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
-        return self.arrow().__arrow_c_stream__(requested_schema)
+        source: Any = self._source if hasattr(self._source, "__arrow_c_stream__") else self.arrow()
+        return source.__arrow_c_stream__(requested_schema)
 
     def pandas(self, *, native: bool = False) -> pandas.DataFrame:
         """All rows as a pandas data frame, with their exact values. `native` gives columns that pandas can compute

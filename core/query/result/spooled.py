@@ -7,6 +7,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, cast
 
 from phantomdb.core._ext.rows.spilling.holding import size_of
+from phantomdb.core.values import Kind
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -50,6 +51,27 @@ class SpooledRows:
             yield part
 
     def arrow(self) -> pa.Table:
+        return self._table(list(self._rows))
+
+    def __arrow_c_stream__(self, requested_schema: object = None) -> object:
+        """Converts a part at a time, unless the digits of their numerics give the parts different types. A first pass
+        finds that out, and raises NumericTooWide, of which a stream would pass on only the text."""
+        import pyarrow as pa
+
+        from phantomdb.core.query.vector.values import is_open
+
+        schemas = {self._table([]).schema}
+        if any(is_open(type_) or type_.innermost.kind is Kind.DECIMAL for type_ in self._types):
+            schemas = {table.schema for table in self._tables()} or schemas
+        if len(schemas) > 1:
+            return self.arrow().__arrow_c_stream__(requested_schema)
+        batches = (batch for table in self._tables() for batch in table.to_batches())
+        return pa.RecordBatchReader.from_batches(schemas.pop(), batches).__arrow_c_stream__(requested_schema)
+
+    def _tables(self) -> Iterator[pa.Table]:
+        return map(self._table, self.parts(len(self._rows)))
+
+    def _table(self, rows: list[tuple[object, ...]]) -> pa.Table:
         from phantomdb.core.query.vector.arrow.rows import table_of
 
-        return table_of(self._names, self._types, list(self._rows), is_for_users=True)
+        return table_of(self._names, self._types, rows, is_for_users=True)

@@ -150,8 +150,11 @@ class VectorResult(ArrowRows):
             try:
                 return function()
             except Exception as error:  # noqa: BLE001 - of DuckDB, of Arrow, of the source's stream
-                translated = self._translate(error)
-                raise translated from translated.__cause__  # that of a Python function, and not DuckDB's
+                own = self._translate(error)
+                try:
+                    raise own from own.__cause__  # that of a Python function, and not DuckDB's
+                finally:
+                    del own  # a cycle of error and frame would keep the rows of all callers
 
         try:
             with self._calls.one():

@@ -21,6 +21,7 @@ from phantomdb.core.options import Options
 from phantomdb.core.query.planning.sampling import SAMPLED_BYTES
 from phantomdb.core.query.planning.statistics import sample_of
 from phantomdb.core.support import stopping
+from tests.support.spies import calls_of
 
 pytestmark = pytest.mark.one_worker("looks at the account of one process")
 
@@ -277,3 +278,73 @@ def test_a_load_of_few_wide_rows_does_not_read_all_ahead(
         load.load_batches(session, table, ["n", "body"], batches())
     assert read_at_start == [load.FEW_BYTES // MIB]
     assert db.sql("SELECT count(*) FROM t").scalar() == 41
+
+
+@pytest.fixture
+def no_collector() -> Iterator[None]:
+    gc.disable()
+    yield
+    gc.enable()
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("no_collector")
+def test_files_vanish_with_a_statement_that_duckdb_has_handed_back(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path, durability="none", memory_bytes=64 * MIB) as db:
+        db.sql("CREATE TABLE t AS SELECT n, repeat(md5(n::text), 8) AS s FROM generate_series(1, 30000) n")
+        result = db.sql("SELECT s, rank() OVER (ORDER BY reverse(s)) FROM t")
+        assert any(claim.file_bytes for claim in account.claims())
+        del result
+        assert not account.claims()
+
+
+@pytest.mark.usefixtures("no_collector")
+def test_garbage_makes_nobody_wait_for_files() -> None:
+    limits = LIMITS._replace(file_bytes=100)
+    cycle: list[object] = [claim := Claim("sort", limits)]
+    claim.add_file_bytes(100)
+    claim.process_id = 1
+    cycle.append(cycle)
+    del cycle, claim
+    Claim("sort", limits).add_file_bytes(100)
+
+
+@pytest.mark.slow
+def test_arrays_of_subqueries_and_distinct_values_count(db: phantomdb.Database) -> None:
+    db.sql(f"CREATE TABLE long AS {ROWS}", [2000])
+    with pytest.raises(OutOfQueryMemory):
+        db.sql("SELECT cardinality(ARRAY(SELECT body FROM long))")
+    with pytest.raises(OutOfQueryMemory):
+        db.collection("long").distinct("body")
+    assert db.sql("SELECT cardinality(ARRAY(SELECT body FROM long WHERE n <= 1000))").scalar() == 1000
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT * FROM long",
+        "SELECT sum(length(body)) FROM all_long()",
+        "INSERT INTO long SELECT * FROM long ON CONFLICT (n) DO UPDATE SET n = excluded.n",
+    ],
+)
+def test_few_wide_rows_spill_too(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, text: str) -> None:
+    session = db.session()
+    session.sql("""CREATE TABLE long (n int PRIMARY KEY, body text);
+        INSERT INTO long SELECT n, repeat('x', 100000) FROM generate_series(1, 100) n;
+        CREATE FUNCTION all_long() RETURNS SETOF long LANGUAGE plpgsql
+            AS 'BEGIN RETURN QUERY SELECT * FROM long; END'""")
+    files = calls_of(monkeypatch, Claim, "open_file")
+    session.sql(text)
+    assert "result" in [claim.purpose for (claim,) in files]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("number", ["n * 0.5", "1 / (n * 7.0 ^ (n / 100))"])
+def test_a_result_in_a_file_becomes_arrow_in_parts_of_one_schema(db: phantomdb.Database, number: str) -> None:
+    import pyarrow as pa
+
+    result = db.sql(f"SELECT ({number})::numeric AS x, body FROM ({ROWS}) long", [800])
+    batches = list(pa.RecordBatchReader.from_stream(result))
+    assert pa.Table.from_batches(batches) == result.arrow()
+    assert number != "n * 0.5" or max(batch.nbytes for batch in batches) < 2 * MIB

@@ -12,7 +12,11 @@ from ...storage.transactions.transaction cimport TransactionCore
 from ..row_changes cimport RowChange
 from ..row_expressions cimport ParameterTypes, RowExpression, computed
 from ..row_expressions import computed_rows
+from ..row_operators import as_they_are
+from ..spilling.spool import spooled
 from .statements cimport Change
+
+cdef object _as_they_are = as_they_are
 
 
 @cython.final
@@ -72,10 +76,11 @@ cdef class ScanChange(Change):
             return None
         if self.is_streamed:
             return self.query.few_rows(core, values, self.most_cost, partial(self._consume, core, rows, values))
-        if (source := self.query.few_rows(core, values, self.most_cost)) is None:
+        if (source := self.query.few_rows(core, values, self.most_cost, _as_they_are)) is None:
             return None
         if self.shaped is not None:
-            source = list(self.shaped(source, tuple(values)))
+            shaped = self.shaped(source, tuple(values))
+            source = list(shaped) if type(source) is list else spooled(shaped, "changed rows")
         return self.change.attempt(core, rows, source, values, False)
 
     def _consume(self, TransactionCore core not None, rows, values, source):

@@ -19,6 +19,7 @@ from ..call_checks import check_call
 from .change_counts cimport ChangeCount, ChangeCounts
 from ..result_fields cimport ResultFields, TextRuns, are_plain, new_result
 from ..row_expressions cimport ParameterTypes
+from ..row_operators import as_they_are
 from ..row_reader cimport is_current
 from ..row_reader import STALE as _STALE
 from ..rows_fields cimport RowsFields
@@ -27,7 +28,9 @@ from ...sessions.statement_statistics cimport monotonic_s
 from ..work_limit cimport limit_work
 from ..writes import LoneChanges
 
-cdef object _stale = _STALE, _check_call = check_call
+from importlib import import_module
+
+cdef object _stale = _STALE, _check_call = check_call, _as_they_are = as_they_are
 
 # Two readings of the clock would be a noticeable part of a brief read, so the next ones are taken to last as long.
 cdef double BRIEF_S = 10e-6
@@ -133,8 +136,12 @@ cdef class DirectRun(RunCounter):
         result.described, result.is_plain = self.described, self.is_plain
         if type(found) is int:
             result._rows, result.row_count = None, found
+        elif type(found) is list:
+            result._rows, result.row_count = found, len(<list> found)
         else:
-            result._rows, result.row_count = found, len(found)
+            result._rows, result.row_count = None, len(found)
+            result._source = import_module("phantomdb.core.query.result.spooled").SpooledRows(
+                result.names, result.types, found)
         if self.table is not None:
             if self.changed_rows is None:
                 self.changed_rows = (<ChangeCounts?> session.engine.statistics.changed).of(self.table)
@@ -175,11 +182,11 @@ cdef class DirectRun(RunCounter):
             if rows is None:
                 if must_wait_for(session, self.used):
                     return None
-                found = self.query.rows(None, parameters, None, self.version_row, _check_call)
+                found = self.query.rows(None, parameters, None, self.version_row, _check_call, _as_they_are)
             else:
                 if not may_run_in(self, session, rows, None):
                     return None
-                found = self.query.rows(rows.core, parameters, rows, None, _check_call)
+                found = self.query.rows(rows.core, parameters, rows, None, _check_call, _as_they_are)
                 fence(self, rows, False)
                 if is_holding(rows.core) and not rows.transaction.validate_and_lock():
                     return None

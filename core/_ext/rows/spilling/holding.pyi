@@ -1,6 +1,6 @@
 """Counts the bytes of a collection of rows against the budget, and gives it files."""
 
-from typing import final
+from typing import TypeVar, final
 
 from phantomdb.core.memory.account import Claim
 
@@ -10,11 +10,15 @@ def size_of(value: object) -> int:
 def set_free_bytes(size: int) -> int:
     """Changes what a collection may hold without asking, so that tests spill few rows. Returns the size before."""
 
+_T = TypeVar("_T")
+
 class Holding:
     """The base of the collections. `purpose` names one in pg_stat_memory and in errors. Without a `claim` it opens
     one for the running statement."""
 
     def __init__(self, purpose: str, claim: Claim | None = None) -> None: ...
+    def counted(self, value: _T) -> _T:
+        """Returns a value that cannot spill, and counts it. Raises OutOfQueryMemory."""
 
 @final
 class SpillFile:

@@ -99,6 +99,10 @@ cdef class Holding:
             self.granted = self.claim.require(self.used)
         return 0
 
+    def counted(self, value):
+        self.require(8 + size_of(value))
+        return value
+
     cdef int release(self) except -1:
         self.used = self.granted = 0
         if self.claim is not None:

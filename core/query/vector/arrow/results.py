@@ -13,6 +13,7 @@ from msgspec import DecodeError, msgpack
 
 from phantomdb.core._ext.wire.field_writer import Columns
 from phantomdb.core.errors import CorruptionError
+from phantomdb.core.query.result.portions import PORTION_BYTES
 from phantomdb.core.query.vector import values
 from phantomdb.core.values import INT, Type
 
@@ -24,6 +25,11 @@ Row = tuple[object, ...]
 # columns, since earlier releases know none.
 _VARYING, _SCALES = b"open scales", b"scales"
 _decode_scales = msgpack.Decoder(list[list[int | None]]).decode
+
+
+def _fitting(batch: pa.RecordBatch, size: int) -> int:
+    """How many of its rows have about so many bytes."""
+    return max(1, int(batch.num_rows * size // max(1, batch.nbytes)))
 
 
 class ArrowRows:
@@ -68,7 +74,7 @@ class ArrowRows:
 
     def _columns(self, batches: Iterable[pa.RecordBatch], most_rows: int, most_bytes: int) -> Iterator[Columns]:
         for batch in batches:
-            count = min(most_rows, max(1, batch.num_rows * most_bytes // max(1, batch.nbytes)))
+            count = min(most_rows, _fitting(batch, most_bytes))
             for start in range(0, batch.num_rows, count):
                 part = batch.slice(start, count)
                 typed = self._typed(part) if self.types else ()
@@ -80,7 +86,7 @@ class ArrowRows:
         import pyarrow as pa
 
         for batch in batches:
-            count = max(1, batch.num_rows * size // max(1, batch.nbytes))
+            count = _fitting(batch, size)
             for start in range(0, batch.num_rows, count):
                 part, sink = self._for_sending(batch.slice(start, count)), pa.BufferOutputStream()
                 with pa.ipc.new_stream(sink, part.schema) as writer:
@@ -95,10 +101,11 @@ class ArrowRows:
         return batch.select(range(len(self.types))).replace_schema_metadata(about)
 
     def _parts(self, batches: Iterable[pa.RecordBatch], size: int, start: int) -> Iterator[list[Row]]:
-        """The rows from `start` on, at most `size` at a time, so that fewer objects exist at once."""
+        """The rows from `start` on, at most `size` and about PORTION_BYTES at a time."""
         for batch in batches:
-            for at in range(start, batch.num_rows, size):
-                yield self._rows_of(batch.slice(at, size))
+            count = min(size, _fitting(batch, PORTION_BYTES))
+            for at in range(start, batch.num_rows, count):
+                yield self._rows_of(batch.slice(at, count))
             start = max(0, start - batch.num_rows)
 
 
