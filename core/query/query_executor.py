@@ -346,7 +346,8 @@ class QueryExecutor:
     ) -> Result:
         """Runs a query in the vector executor, whatever its size."""
         batches = self._batches(query, rows, parameters, is_streamed=False)
-        return Result(query.names, tuple([column.type for column in query.columns]), None, batches, tag)
+        types = tuple([column.type for column in query.columns])
+        return Result(query.names, types, None, batches, tag, batches.row_count)
 
     def _batches(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], *, is_streamed: bool

@@ -20,6 +20,7 @@ from phantomdb.core.memory.account import Claim, Limits
 from phantomdb.core.options import Options
 from phantomdb.core.query.planning.sampling import SAMPLED_BYTES
 from phantomdb.core.query.planning.statistics import sample_of
+from phantomdb.core.query.vector.arrow.results import ArrowRows
 from phantomdb.core.support import stopping
 from tests.support.spies import calls_of
 
@@ -337,6 +338,17 @@ def test_few_wide_rows_spill_too(db: phantomdb.Database, monkeypatch: pytest.Mon
     files = calls_of(monkeypatch, Claim, "open_file")
     session.sql(text)
     assert "result" in [claim.purpose for (claim,) in files]
+
+
+@pytest.mark.slow
+def test_a_result_of_duckdb_is_counted_and_fetched_without_converting_all(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    session, converted = db.session(), calls_of(monkeypatch, ArrowRows, "_rows_of")
+    session.sql("SET phantomdb.executor = vector")
+    result = session.sql(ROWS, [600])
+    assert (result.row_count, len(result), len(result.fetchmany(2))) == (600, 600, 2)
+    assert sum(len(batch) for _, batch in converted) < 300
 
 
 @pytest.mark.slow
