@@ -337,7 +337,7 @@ class _Rounds:
     def __init__(self, groups: GroupWork | None, item: BuildIndex) -> None:
         self._groups, self._item = groups, item
         self._reached: dict[RowShare, bytes] = {}
-        self._passed = self._to_pass = 0
+        self._version = self._passed = self._to_pass = 0
 
     def run(self, rows: RowTransaction, start: bytes, stop: bytes) -> Built | None:
         """Runs the next round for the rows between these keys. Returns None if the caller has to run a batch."""
@@ -346,6 +346,8 @@ class _Rounds:
         if self._to_pass:
             self._to_pass -= 1
             return None
+        if self._version != rows.catalog.version:  # a definition may have emptied the index, to build it anew
+            self._version, self._reached = rows.catalog.version, {}
         built = self._groups.build(rows, self._item, lambda share: max(start, self._reached.get(share, start)))
         if built is None:
             self._to_pass = self._passed = min(2 * self._passed + 1, MOST_PASSED)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 import pytest
 
 import phantomdb
+from phantomdb.core.catalog.work import DropRange
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import CheckViolation, ForeignKeyViolation, UniqueViolation
 from phantomdb.core.query.fragments import answering, definitions
@@ -16,6 +17,7 @@ from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.tables import work
 from phantomdb.core.tables.agreement import check_tables
+from phantomdb.core.tables.rows import RowTransaction
 from tests.support.query.fragments import Twins, twins_of
 from tests.support.tables.placement import table_of
 
@@ -69,7 +71,7 @@ def outcome(db: phantomdb.Database, text: str) -> object:
 def agrees(twins: Twins) -> bool:
     """Whether all indexes are public, and have the entries of their rows."""
     found, expected = (db.session().run(check_tables) for db in (twins.sharded, twins.whole))
-    return bool(found["rows"] == expected["rows"] and found["index_entries"] >= expected["index_entries"])
+    return bool(found == expected)
 
 
 def after_each_round(monkeypatch: pytest.MonkeyPatch, call: Callable[[int], object]) -> None:
@@ -237,6 +239,36 @@ def test_a_build_follows_what_happens_between_its_rounds(
     after_each_round(monkeypatch, lambda number: number == 0 and twins.sql(between))
     twins.sharded.sql("CREATE INDEX by_n ON page (n)")
     assert agrees(twins)
+
+
+@pytest.mark.usefixtures("in_steps")
+def test_a_build_begins_anew_if_its_index_was_emptied(twins: Twins, monkeypatch: pytest.MonkeyPatch) -> None:
+    def empty(rows: RowTransaction) -> None:
+        """As a new format of its keys does."""
+        table = table_of(twins.sharded, "page")
+        work.execute(rows, [DropRange(table.indexes[0].id)])
+
+    def interfere(number: int) -> None:
+        if number == 1:
+            twins.sharded.session().run(empty)
+            twins.sharded.sql("COMMENT ON TABLE page IS 'changed'")
+
+    after_each_round(monkeypatch, interfere)
+    twins.sql("CREATE INDEX ON page (n)")
+    assert agrees(twins)
+
+
+@pytest.mark.usefixtures("in_steps")
+def test_the_groups_build_indexes_of_vectors_and_documents() -> None:
+    points = """CREATE EXTENSION vector; CREATE TABLE point (id int PRIMARY KEY, v vector(2)) PARTITION BY HASH (id);
+                INSERT INTO point SELECT n, ARRAY[n % 40, n / 40]::vector FROM generate_series(0, 1199) n;
+                CREATE COLLECTION event PARTITION BY HASH (_id)"""
+    with twins_of(points, "CREATE INDEX ON point USING hnsw (v vector_l2_ops)") as twins:
+        for db in (twins.sharded, twins.whole):
+            db.collection("event").insert_many([{"_id": n, "tags": [n, -n]} for n in range(1000)])
+            db.collection("event").create_index("tags")
+        assert twins.compare("SELECT id FROM point ORDER BY v <-> '[7.1,9.2]' LIMIT 3")[0] == (367,)
+        assert agrees(twins)
 
 
 @pytest.mark.usefixtures("in_steps")
