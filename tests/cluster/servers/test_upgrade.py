@@ -171,6 +171,25 @@ def test_a_rolling_upgrade_keeps_sharded_tables_whole(tmp_path: Path, stack: Exi
     assert_equal_groups(url)
 
 
+def test_a_new_node_migrates_tables_whose_groups_old_nodes_lead(tmp_path: Path, stack: ExitStack) -> None:
+    servers, _ = three_nodes(built(NEWEST), tmp_path, stack)
+    spread(servers[1])
+    assert servers[3].stop() == 0
+    servers[3].start()
+    eventually(lambda: status(servers[3])["survives"] == 1 and groups_are_whole(servers[3]))
+    with psycopg.connect(f"postgresql://{servers[3].address}/main", autocommit=True) as link:
+        link.execute("CREATE TABLE page (id int PRIMARY KEY, n int, body text)")
+        link.execute("INSERT INTO page SELECT n, n, repeat('x', 100) FROM generate_series(1, 12000) n")
+        link.execute("ALTER TABLE page PARTITION BY HASH (id)")
+        link.execute("ALTER TABLE page ADD CHECK (n > 0), ALTER n SET NOT NULL, ADD FOREIGN KEY (n) REFERENCES page")
+        with pytest.raises(psycopg.errors.CheckViolation):
+            link.execute("ALTER TABLE page ADD CHECK (n <> 7)")
+        link.execute("CREATE INDEX ON page (n)")
+    with phantomdb.connect(servers[1].url) as db:
+        assert "Groups" in str(db.sql("EXPLAIN SELECT * FROM page").fetchall())
+        assert db.verify()["index_entries"] == 12_000
+
+
 @pytest.mark.parametrize("commit", [BEFORE_GROUPS, WITH_GROUPS])
 def test_a_rolling_upgrade_from_an_older_release_is_refused(commit: str, tmp_path: Path, stack: ExitStack) -> None:
     released = built(commit)
