@@ -55,7 +55,7 @@ STATEMENT = {
     "core._ext.rows.spilling": "codec holding keyed sorter spool",
     "core._ext.sessions": "backend_runs session_fields statement_statistics",
     "core._ext.text": "deep_calls parse_trees sql_text",
-    "core._ext.values": "document field_path giving_up json_order key_tuple key_values objects record scalars",
+    "core._ext.values": "document field_path giving_up json_order key_tuple key_values numeric objects record scalars",
     "core.activity": "backends history",
     "core.catalog": """catalog codec dependencies extensions kinds maps newer objects resolved sequences signatures
         storage""",

@@ -48,7 +48,7 @@ from phantomdb.core._ext.rows.row_expressions import (
 from phantomdb.core._ext.rows.undecoded import DecodedMembers, DecodedValue, UndecodedPart, UuidBytes
 from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.context import running
-from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, StatementTooComplex
+from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
 from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
 from phantomdb.core.functions.registry import Volatility
@@ -465,7 +465,7 @@ class _Compiler:
         rows = self.context.subquery(subquery, self.columns)
         match subquery.kind:
             case SubqueryKind.SCALAR | SubqueryKind.EXISTS:
-                return SubqueryValue(rows, subquery.kind is SubqueryKind.EXISTS)
+                return SubqueryValue(rows, subquery.kind is SubqueryKind.EXISTS, CardinalityViolation)
             case SubqueryKind.ARRAY:
                 return RowFunction(derived(first_column, rows, self.context))
             case SubqueryKind.ROWS:

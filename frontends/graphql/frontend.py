@@ -350,8 +350,9 @@ class GraphqlSession:
         extensions: Mapping[str, object] | None,
         may_change: bool,
     ) -> GraphqlResult | GraphqlSubscription:
-        if variables and not isinstance(variables, Mapping):
-            return _refused(f"The variables must be a map by name, not {type(variables).__name__}.", BAD_USER_INPUT)
+        given: object = variables  # a client of the protocol may send anything
+        if given and not isinstance(given, Mapping):
+            return _refused(f"The variables must be a map by name, not {type(given).__name__}.", BAD_USER_INPUT)
         is_new, cached = False, None
         while True:
             try:

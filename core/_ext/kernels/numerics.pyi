@@ -17,11 +17,6 @@ DIGITS_AFTER_POINT_MAX: int
 # By the names of their functions and operators; casts by those of their types.
 KERNELS: dict[str, NumericKernel]
 
-class Numeric:
-    """A numeric on its way from a scan or a kernel to the next kernel."""
-
-    def spilled_as(self) -> tuple[type[Decimal], tuple[str]]: ...
-
 class NumericKernel:
     """A function of one or two numbers that are not NULL."""
 

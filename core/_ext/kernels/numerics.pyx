@@ -2,9 +2,8 @@
 
     round(amount * price, 2)   ->   NumericCall(round, NumericCall(multiply, amount, price), 2)
 
-Results and programs have Decimals. A kernel computes with a Numeric, which is an integer of 128 bits and a scale. It
-gets one from a scan or another kernel, so a Decimal is made only for what leaves an expression. A *wide* Numeric has
-only its Decimal: it has too many digits, an exponent above 0, is a negative zero, or is not finite.
+Results and programs have Decimals. A kernel computes with a Numeric (values/numeric.pyx), which it gets from a scan or
+another kernel. So a Decimal is made only for what leaves an expression.
 
 The digits are read from the text of a Decimal, which is made several times as fast as its as_tuple().
 """
@@ -12,16 +11,14 @@ cimport cython
 from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.unicode cimport PyUnicode_AsUTF8AndSize
 from libc.math cimport isinf
-from libc.stdint cimport int64_t, uint8_t, uint64_t
+from libc.stdint cimport uint64_t
 from libc.stdlib cimport atoll
 from libc.string cimport memchr
 
 from ..rows.call_checks cimport after_call
 from ..rows.row_expressions cimport RowExpression
 from ..rows.work_limit cimport admitted
-from ..storage.status cimport checked
-from ..values.objects cimport scalar_to_python
-from ..values.scalars cimport DECIMAL_SCALE_BIAS, VALUE_DECIMAL, int_get
+from ..values.numeric cimport NARROW_DIGITS, Numeric, int128, narrow
 
 import decimal
 
@@ -29,7 +26,6 @@ from phantomdb.core.errors.statements import (DivisionByZero, FeatureNotSupporte
                                               NumericValueOutOfRange)
 
 from ..rows.row_expressions import number_comparison
-from ..values.objects import DECIMAL_UNITS
 
 cdef extern from *:
     int leading_zeros "__builtin_clzll"(uint64_t value) noexcept
@@ -40,7 +36,6 @@ cdef enum:
     MOST_SCALE = 1000
     BEFORE_POINT = 131_072
     AFTER_POINT = 16_383
-    NARROW_DIGITS = 37               # and the largest scale of a Numeric that is not wide
     NARROW_BITS = 125                # so that no sum of two overflows
 
 cdef enum Rounding:
@@ -51,14 +46,13 @@ DIGITS_BEFORE_POINT_MAX, DIGITS_AFTER_POINT_MAX = BEFORE_POINT, AFTER_POINT
 
 cdef object _Decimal = decimal.Decimal, ONE = decimal.Decimal(1)
 cdef tuple ROUNDINGS = (decimal.ROUND_HALF_UP, decimal.ROUND_DOWN, decimal.ROUND_CEILING, decimal.ROUND_FLOOR)
-cdef tuple UNITS = DECIMAL_UNITS
 cdef dict INTEGER_NAMES = {16: "smallint", 32: "integer", 64: "bigint"}
 # EXACT and WITH_NAN of core/values/numbers.py.
 cdef object exact = decimal.Context(2 * (BEFORE_POINT + AFTER_POINT), decimal.ROUND_HALF_UP, -1_000_000_000,
                                     1_000_000_000, capitals=1, traps=[decimal.InvalidOperation, decimal.Overflow])
 cdef object with_nan = exact.copy()
 with_nan.traps[decimal.InvalidOperation] = False
-cdef object text_of = exact.to_sci_string, multiply_exactly = exact.multiply, shifted = exact.scaleb
+cdef object text_of = exact.to_sci_string, shifted = exact.scaleb
 
 cdef int128 POWERS[NARROW_DIGITS + 2]
 cdef int exponent
@@ -68,28 +62,6 @@ for exponent in range(1, NARROW_DIGITS + 2):
 
 
 # -------------------------------------------------------------------- the value
-
-@cython.final
-@cython.no_gc
-@cython.freelist(16)
-cdef class Numeric:
-    cdef object decimal(self):
-        cdef long long high = <long long> (self.digits >> 64)
-        if self.made is None:
-            digits = (<long long> self.digits if self.digits >> 63 == 0 or self.digits >> 63 == -1
-                      else (<object> high << 64) + <object> <uint64_t> self.digits)
-            self.made = multiply_exactly(UNITS[self.scale], digits)
-        return self.made
-
-    def spilled_as(self):
-        return _Decimal, (text_of(self.decimal()),)
-
-
-cdef inline Numeric narrow(int128 digits, int scale):
-    cdef Numeric number = Numeric.__new__(Numeric)
-    number.digits, number.scale = digits, scale
-    return number
-
 
 cdef Numeric wide(object value):
     cdef Numeric number = Numeric.__new__(Numeric)
@@ -130,14 +102,6 @@ cdef Numeric numeric_of(object value):
     if type(value) is _Decimal:
         number.made = value
     return number
-
-
-cdef object stored_numeric(const char *p, size_t size):
-    cdef int64_t digits
-    if size == 0 or not 0 <= <int> <uint8_t> p[0] - <int> DECIMAL_SCALE_BIAS <= NARROW_DIGITS:
-        return scalar_to_python(VALUE_DECIMAL, p, size)
-    checked(int_get(p + 1, size - 1, &digits))
-    return narrow(digits, p[0] - DECIMAL_SCALE_BIAS)
 
 
 cdef inline object boxed(object value):

@@ -24,9 +24,9 @@ class RowFunction(RowExpression):
 
 class SubqueryValue(RowExpression):
     """The value in the only row that `rows` gives for the outer row, or with `is_exists` whether it gives any. Raises
-    CardinalityViolation."""
+    `too_many` for a second row."""
 
-    def __init__(self, rows: _Evaluator, is_exists: bool) -> None: ...
+    def __init__(self, rows: _Evaluator, is_exists: bool, too_many: type[Exception]) -> None: ...
 
 class ColumnValue(RowExpression):
     """The row's value at `position`."""

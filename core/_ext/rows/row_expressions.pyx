@@ -21,8 +21,6 @@ from .work_limit cimport admitted
 from decimal import Decimal
 from functools import partial
 
-from phantomdb.core.errors.statements import CardinalityViolation
-
 cdef extern from "Python.h":
     long long PyLong_AsLongLongAndOverflow(object value, int *overflow) except? -1
 
@@ -604,11 +602,11 @@ cdef class BetweenTest(RowExpression):
 cdef class SubqueryValue(RowExpression):
     """The value in the only row that `rows` gives for the outer row, or with `is_exists` whether it gives any."""
 
-    cdef object rows
+    cdef object rows, too_many
     cdef bint is_exists
 
-    def __init__(self, rows, bint is_exists):
-        self.rows, self.is_exists = rows, is_exists
+    def __init__(self, rows, bint is_exists, too_many):
+        self.rows, self.is_exists, self.too_many = rows, is_exists, too_many
 
     cdef object value(self, object row):
         cdef object only = None
@@ -616,7 +614,7 @@ cdef class SubqueryValue(RowExpression):
             if self.is_exists:
                 return True
             if only is not None:
-                raise CardinalityViolation("more than one row returned by a subquery used as an expression")
+                raise self.too_many("more than one row returned by a subquery used as an expression")
             only = found
         return False if self.is_exists else None if only is None else item_at(only, 0)
 

@@ -9,9 +9,9 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t
 
-from ..kernels.numerics cimport Numeric, stored_numeric
 from ..storage.status cimport checked
 from ..values.document cimport Container, container_find, container_open, container_piece, document_members
+from ..values.numeric cimport Numeric, stored_numeric
 from ..values.objects cimport json_null, text_utf8
 from ..values.record cimport value_to_python
 from ..values.scalars cimport VALUE_ARRAY, VALUE_DECIMAL, VALUE_JSON, is_scalar
@@ -48,7 +48,7 @@ def _restored(int kind, bytes data, decoded_value):
 
 cdef object undecoded(int kind, const char *p, size_t size):
     if kind == VALUE_DECIMAL:
-        return stored_numeric(p, size)
+        return number if (number := stored_numeric(p, size)) is not None else value_to_python(kind, p, size)
     cdef _Undecoded value = _Undecoded.__new__(_Undecoded)
     value.kind, value.data = kind, PyBytes_FromStringAndSize(p, size)
     return value

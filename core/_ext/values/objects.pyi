@@ -1,10 +1,7 @@
 """Python objects to scalar bytes and back."""
 
 from collections.abc import Callable, Iterable, Mapping
-from decimal import Decimal
 from typing import Any
-
-DECIMAL_UNITS: tuple[Decimal, ...]
 
 def register_values(
     interval_class: type[tuple[int, int, int]], json_null: object, infinite: Callable[[bool, bool, int], object]

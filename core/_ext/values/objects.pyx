@@ -10,12 +10,12 @@ from cpython.datetime cimport (PyDate_Check, PyDateTime_Check, PyTime_Check, dat
 from cpython.float cimport PyFloat_AS_DOUBLE, PyFloat_Check
 from cpython.long cimport PyLong_Check
 from cpython.object cimport PyObject
-from libc.stdint cimport int64_t, uint8_t, uint64_t
+from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport strlen
 
 from ..storage.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail, raise_status
-from .scalars cimport DECIMAL_SCALE_BIAS, DECIMAL_SMALL_MAX
+from .numeric cimport Numeric, stored_numeric
 from .scalars cimport (Buffer, Civil, DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, MIN_SPAN_MICROSECONDS, Span, UUID_BYTES,
                         VALUE_BOOL, VALUE_BYTES, VALUE_CODE, VALUE_DATE, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT,
                         VALUE_INTERVAL, VALUE_NULL, VALUE_OBJECT_ID, VALUE_TEXT, VALUE_TIME, VALUE_TIMESTAMP,
@@ -72,10 +72,6 @@ cdef tuple KIND_NAMES = ("None", "bool", "int", "float", "decimal.Decimal", "str
                          "datetime.time", "datetime.datetime without a zone", "datetime.datetime with a zone",
                          "Interval", "uuid.UUID")
 cdef object _Decimal = _decimal.Decimal
-# By scale: 1, 0.1, 0.01. An integer times its unit makes a Decimal in half the time that its text would take.
-DECIMAL_UNITS = tuple([_Decimal((0, (1,), -scale)) for scale in range(DECIMAL_SMALL_MAX - DECIMAL_SCALE_BIAS + 1)])
-cdef tuple _units = DECIMAL_UNITS
-cdef object _multiply = _decimal.Context(_decimal.MAX_PREC, Emin=_decimal.MIN_EMIN, Emax=_decimal.MAX_EMAX).multiply
 cdef object _UUID = None                         # imported on first use, because that is slow
 cdef object _unknown_safety = None
 cdef object _new = object.__new__
@@ -381,10 +377,8 @@ cdef object get_text(const char *p, size_t size):
 cdef object get_decimal(const char *p, size_t size):
     cdef char storage[STACK_BYTES]
     cdef Buffer text
-    cdef int64_t digits
-    if size and DECIMAL_SCALE_BIAS <= <uint8_t> p[0] <= DECIMAL_SMALL_MAX:
-        checked(int_get(p + 1, size - 1, &digits))
-        return _multiply(_units[p[0] - DECIMAL_SCALE_BIAS], digits)
+    if (number := stored_numeric(p, size)) is not None:
+        return (<Numeric> number).decimal()
     buffer_init(&text, storage, STACK_BYTES)
     try:
         checked(number_text(p, size, &text))

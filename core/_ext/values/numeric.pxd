@@ -1,4 +1,4 @@
-# Numerics between the row executor's scans, kernels and sums.
+# A numeric as an integer and a scale.
 cimport cython
 from libc.stddef cimport size_t
 
@@ -7,6 +7,9 @@ cdef extern from *:
     typedef __int128 phantomdb_int128 __attribute__((aligned(8)));
     """
     ctypedef long long int128 "phantomdb_int128"
+
+cdef enum:
+    NARROW_DIGITS = 37               # and the largest scale of a Numeric that is not wide
 
 
 @cython.final
@@ -19,5 +22,6 @@ cdef class Numeric:
     cdef object decimal(self)
 
 
-# The value that a record has in these bytes: a Numeric, or a Decimal if it is wide.
-cdef object stored_numeric(const char *p, size_t size)
+cdef Numeric narrow(int128 digits, int scale)
+# The decimal that a record has in these bytes. None: they are not an integer of 64 bits with a narrow scale.
+cdef Numeric stored_numeric(const char *p, size_t size)
