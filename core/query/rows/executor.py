@@ -183,12 +183,9 @@ def prepare(
             return RowPlan(preparer, root, None)
         if asks & BATCHES and not is_forced and root.cost > UNBATCHED_COST:
             return None
-        most, spilling = most_cost(preparer.table_statistics.values()), 0.0
+        most = most_cost(preparer.table_statistics.values())
         if root.cost + root.once > most:
-            from phantomdb.core.query.rows.spills import spill_cost
-
-            spilling = spill_cost(preparer, root)
-            most += _cost_of_slow_parts(preparer) + _cost_of_callbacks(query.plan, root.rows) + spilling
+            most += _cost_of_slow_parts(preparer, root) + _cost_of_callbacks(query.plan, root.rows)
         if root.pair_cost > most and not is_forced and (row_plan := _without_pairs(preparer, root)) is not None:
             return row_plan
         if (
@@ -200,9 +197,7 @@ def prepare(
                 return RowPlan(other, by_indexes, int(READ_FACTOR * most))
         if root.cost + root.once > most + min(root.rejected, MOST_REJECTED) * (1 + ROW_COST) and not is_forced:
             return _optimistic(preparer) if preparer.has_guessed and preparer.may_give_up else None
-        row_plan = RowPlan(preparer, root, int(READ_FACTOR * most) if preparer.may_give_up else None)
-        row_plan.spills = spilling > 0
-        return row_plan
+        return RowPlan(preparer, root, int(READ_FACTOR * most) if preparer.may_give_up else None)
     except (NotForRows, RecursionError, StatementTooComplex) as error:
         if asks & (LOCKS | MODIFIES):  # no other executor can run it
             if isinstance(error, NotForRows):
@@ -218,8 +213,10 @@ def prepare(
             deciding.update(preparer.deciding)
 
 
-def _cost_of_slow_parts(preparer: _Preparer) -> float:
-    """What the vector executor spends on set operations, and on the members of jsonb."""
+def _cost_of_slow_parts(preparer: _Preparer, root: PhysicalNode) -> float:
+    """What the vector executor spends on set operations, on the members of jsonb, and on spilling long rows."""
+    from phantomdb.core.query.rows.spills import spill_cost
+
     parts = list(walk(preparer.query.plan))
     calls = [part for part in parts if isinstance(part, plan.Call) and part.overload.members is not None]
     documents = {number for call in calls for number in facts(call).columns}
@@ -229,7 +226,8 @@ def _cost_of_slow_parts(preparer: _Preparer) -> float:
         if isinstance(part, plan.Scan) and any(item.column.id in documents for item in part.columns)
     }
     rows = sum(statistics.row_count for table, statistics in preparer.table_statistics.items() if table in tables)
-    return SET_COST * sum(isinstance(part, plan.SetOperation) for part in parts) ** 2 + MEMBER_SHARE * rows
+    set_count = sum(isinstance(part, plan.SetOperation) for part in parts)
+    return SET_COST * set_count**2 + MEMBER_SHARE * rows + spill_cost(preparer, root)
 
 
 def _cost_of_callbacks(node: plan.Node, row_count: float) -> float:

@@ -20,7 +20,6 @@ class PlanRun:
     read_limit: int | None
     needs_rows: bool  # a run needs the RowTransaction, and not only its core
     has_overrun: bool  # a run has read more than `_expected` rows
-    spills: bool  # its rows are expected to exceed memory, so it is not for a caller that takes them as a list
     @property
     def run_count(self) -> int: ...
     _expected: float

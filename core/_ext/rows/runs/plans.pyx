@@ -22,7 +22,7 @@ cdef class PlanRun:
     """The runs of a RowPlan (core/query/rows/executor.py)."""
 
     cdef public object read_limit
-    cdef public bint needs_rows, has_overrun, spills
+    cdef public bint needs_rows, has_overrun
     cdef public double cost, _expected
     cdef public list _idle
     cdef readonly unsigned long long run_count
@@ -91,7 +91,7 @@ cdef class PreparedRun:
             plan = self.row_plan(core)
         if self._deciding and (variant := self._variant(parameters)) is not self:
             return (<PreparedRun?> variant).result(core, parameters, rows, version, check, consume, most_cost)
-        if not may_run(plan, rows, most_cost) or (plan.spills and consume is None):
+        if not may_run(plan, rows, most_cost):
             return None
         if self._to_pass > 0:
             self._to_pass -= 1

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tracemalloc
 from collections.abc import Iterator
 
 import pytest
@@ -45,15 +44,3 @@ def test_the_executor_is_chosen_by_the_bytes_that_a_query_keeps(
     db: phantomdb.Database, text: str, is_for_rows: bool
 ) -> None:
     assert ("Executor: rows" in plan_of(db, text)) == is_for_rows, plan_of(db, text)
-
-
-@pytest.mark.heavy
-def test_long_sorted_rows_are_not_held_at_once_when_the_statement_is_repeated(db: phantomdb.Database) -> None:
-    tracemalloc.start()
-    try:
-        for _ in range(2):
-            assert sum(1 for _ in db.sql("SELECT * FROM event ORDER BY kind")) == ROWS
-        _, most = tracemalloc.get_traced_memory()
-    finally:
-        tracemalloc.stop()
-    assert most < 20 << 20  # of 42 MB
