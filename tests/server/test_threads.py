@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable
 
 import pytest
 
@@ -22,8 +23,10 @@ def test_all_tasks_may_wait_at_once_and_their_threads_end(monkeypatch: pytest.Mo
 
 
 def test_without_a_further_thread_a_task_waits_for_one(monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(_thread: threading.Thread) -> None:
-        raise RuntimeError("can't start new thread")
+    def refuse(thread: threading.Thread, start: Callable[[threading.Thread], None] = threading.Thread.start) -> None:
+        if thread.name == "test":  # an earlier test may have left a timer
+            raise RuntimeError("can't start new thread")
+        start(thread)
 
     pool, goes_on, done = Workers("test"), threading.Event(), []
     pool.submit(goes_on.wait)

@@ -198,7 +198,7 @@ def test_the_log_of_the_root_does_not_prove_that_groups_have_committed_nothing(
 ) -> None:
     member = cast("Member", SimpleNamespace(is_sharded=is_sharded, has_ended_at=lambda *_: True))
     scope = {"method": "POST", "path": "/import", "headers": headers}
-    assert asyncio.run(relay._is_idempotent(member, None, relay._Attempt("", 1, 1), scope)) == is_repeated
+    assert asyncio.run(relay._is_idempotent(member, relay._Attempt("", 1, 1), scope)) == is_repeated
 
 
 def test_the_links_are_closed_before_the_server_hears_of_its_end() -> None:
