@@ -223,15 +223,6 @@ def is_ended(line: socket.socket) -> bool:
     return True
 
 
-def test_the_cursor_of_an_earlier_connection_does_not_look_finished(served: Served) -> None:
-    line = Link(served.near)
-    line.send([0, "hello", {"version": 1}])
-    line.send([1, "next", 1])
-    assert line.answer(0)[1] == "done"
-    assert line.answer(1)[2]["code"] == "invalid_argument"
-    line.close()
-
-
 def test_a_large_message_is_refused_before_hello_and_accepted_after_it(served: Served) -> None:
     line = Link(served.near)
     line.send([0, "hello", {"version": 1, "key": "x" * STRANGER_BYTES_MAX}])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
@@ -27,6 +27,13 @@ class Effects:
     @property
     def are_any(self) -> bool:
         return self._had_any or (self._last is not None and self._last.commit_timestamp is not None)
+
+    def raise_among(self, codes: Container[object]) -> None:
+        """Raises for in_term() if these errors of a GraphQL response come from the loss of the leader."""
+        if NotLeader.code in codes:
+            raise NotLeader
+        if StatementCancelled.code in codes and self._term.is_over:
+            raise StatementCancelled
 
     def begin(self) -> None:
         """A transaction begins: nothing to do."""

@@ -24,6 +24,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.roles import Role
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.tables.subscription import Subscription
+from phantomdb.server.cluster.request_term import Effects
 from phantomdb.server.failures import RequestError, code_of, encodable
 from phantomdb.server.graphql.reruns import Reruns
 from phantomdb.server.interpreter import full_collections
@@ -140,6 +141,8 @@ class GraphqlRequests:
                 subscriptions.append(outcome)
                 if is_abandoned:
                     outcome.close()
+            elif isinstance(effects := session.commits, Effects) and (errors := getattr(outcome, "errors", None)):
+                effects.raise_among([error.get("extensions", {}).get("code") for error in errors])
             return outcome
 
         try:

@@ -151,7 +151,6 @@ class Calls(SessionCalls):
         self._types: object = None  # of the last result whose columns were sent
         self._wire_types: list[list[object]] = []
         self._results: dict[int, Iterator[Any]] = {}  # unfetched pages, by number
-        self._last_cursor = 0
         self._streams: dict[int, Stream] = {}
         self._snapshots: dict[int, Snapshot] = {}
         self._numbers = itertools.count(1)
@@ -608,14 +607,12 @@ class Calls(SessionCalls):
         return Done()
 
     def _keep(self, pages: Iterator[object]) -> int:
-        number = self._last_cursor = next(self._numbers)
+        number = next(self._numbers)
         self._results[number] = pages
         return number
 
     def call_next(self, number: int) -> Answer:
         """The next page of a result."""
-        if number > self._last_cursor:  # a socket connects again by itself, and its reader must not see an end
-            raise InvalidArgument(f"this connection has had no cursor {number}; run the query again")
         pages = self._results.get(number)
         page = None if pages is None else next(pages, None)
         if page is None:

@@ -261,6 +261,17 @@ def test_a_request_says_not_leader_only_if_it_has_done_nothing(pair: Pair, text:
         sql.execute("SELECT pg_sleep(600)")
 
 
+@pytest.mark.parametrize(("text", "error"), [("SELECT 1", NotLeader), ("DELETE FROM account", CommitUnknown)])
+def test_so_does_an_error_that_graphql_has_put_into_its_response(pair: Pair, text: str, error: type[Exception]) -> None:
+    sql = pair.session()
+    sql.session.within = cancellation = Cancellation()
+    with pytest.raises(error), in_term(pair.dbs[0].store.term, sql.session, cancellation):
+        sql.execute(text)
+        sql.session.commits.raise_among(["statement_cancelled"])  # not by the term, which lasts
+        pair.elect(1)
+        sql.session.commits.raise_among(["statement_cancelled"])
+
+
 @pytest.mark.slow
 def test_a_new_leader_finishes_index_builds(pair: Pair) -> None:
     first, second = pair.dbs

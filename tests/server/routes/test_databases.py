@@ -88,7 +88,8 @@ def test_routes_work_at_any_worker(tmp_path: Path) -> None:
 def test_routes_work_at_any_node(tmp_path: Path) -> None:
     with sharded_nodes(tmp_path) as nodes, ExitStack() as stack:
         clients = [stack.enter_context(http_of(node)) for node in nodes]
-        until(lambda: all(one.http for node in nodes for one in node.host.member.identity.locations.values()))
+        known = [node.host.member.identity for node in nodes]
+        until(lambda: all(one.http != "http://none" for own in known for one in own.locations.values()))
         fill(clients[1])
         check_routes(clients[1], clients[2])
         rows(clients[0], TRIAL, "CREATE TABLE task (org integer PRIMARY KEY) PARTITION BY HASH (org)")

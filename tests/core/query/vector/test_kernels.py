@@ -363,7 +363,7 @@ def test_a_sum_of_hours_that_arrow_cannot_hold_is_right(db, value):
         ("sum(n) OVER (ORDER BY n)", "vector"),
         ("(SELECT jsonb_build_object(1, 2)) ->> n::text", "rows"),
         ("(SELECT doc ->> t.n FROM (SELECT jsonb_agg(n) AS doc FROM t) a)", "rows"),
-        ("to_jsonb(ARRAY[n]) ->> n", "vector"),
+        ("max(to_jsonb(ARRAY[n]) ->> n)", "vector"),
     ],
 )
 def test_python_does_not_get_a_whole_table_for_each_row(db, value, executor):
