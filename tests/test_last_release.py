@@ -98,6 +98,16 @@ INTERNAL = [
     "frontends/sql/definitions/test_costs.py::test_a_renamed_label_and_a_new_type_leave_other_entries_alone",
     "frontends/sql/definitions/test_costs.py::test_what_no_row_can_break_or_notice_reads_none",
     "frontends/sql/definitions/test_statements.py::test_several_tables_are_dropped_together",
+    *(
+        f"frontends/document/test_cached_finds.py::test_{name}"
+        for name in (
+            "a_cached_find_gives_the_reply_of_the_general_path",
+            "a_find_with_other_options_is_not_answered_from_the_cache",
+            "a_cached_find_sees_changes",
+            "damaged_messages_get_the_answer_of_the_general_path",
+        )
+    ),
+    "frontends/document/test_pymongo.py::test_interrupting_a_connection_stops_its_aggregation",
     "frontends/document/pipelines/test_plans.py::test_a_result_of_too_many_groups_is_left_to_the_stages",
     "frontends/sql/syntax/test_nodes.py",
     "frontends/postgres/test_fast_calls.py",

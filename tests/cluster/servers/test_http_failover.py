@@ -136,7 +136,9 @@ def test_a_request_that_has_committed_ends_with_the_term(cluster: Cluster, numbe
     with ThreadPoolExecutor() as threads:
         text = "INSERT INTO note VALUES ('once'); COMMIT; BEGIN; SELECT pg_advisory_xact_lock(2), pg_sleep(600)"
         answer = threads.submit(cluster.sql, number, text)
-        eventually(lambda: cluster.sql(1, "SELECT 1 FROM pg_locks WHERE locktype = 'advisory'").json()["rows"])
+        locks = "SELECT 1 FROM pg_locks WHERE locktype = 'advisory'"
+        eventually(lambda: answer.done() or cluster.sql(1, locks).json()["rows"])
+        assert not answer.done(), answer.result().text
         cluster.lead(2)
         assert (answer.result().status_code, answer.result().json()["error"]["code"]) == (504, "commit_unknown")
     assert cluster.sql(3, "SELECT * FROM note").json()["rows"] == [["once"]]
