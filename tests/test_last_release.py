@@ -123,6 +123,7 @@ INTERNAL = [
     "protocol/test_messages.py::test_calls_that_the_fast_path_cannot_answer_are_left_to_the_general_path",
     "protocol/test_messages.py::test_damaged_calls_are_answered_or_left_to_the_general_path",
     "protocol/test_messages.py::test_known_statements_are_answered_in_their_order",
+    "server/graphql/test_brief_queries.py",
     "server/node/test_polling.py",
     "server/test_interpreter.py",
 ]

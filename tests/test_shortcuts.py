@@ -159,7 +159,7 @@ def test_documents_and_graphql_count_their_slower_ways(db: phantomdb.Database) -
     assert missed(db, lambda: db.graphql("{ ware { name } }").data["ware"]) == {}
     assert missed(db, lambda: db.graphql("{ a: ware { name } b: ware { id } }").data["b"]) == {}
     with db.transaction() as txn:
-        assert missed(db, lambda: txn.graphql("{ ware { name } }").data["ware"]) == {"graphql_gave_up": 1}
+        assert missed(db, lambda: txn.graphql("{ ware { name } }").data["ware"]) == {"sql_context": 1}
 
 
 def test_fast_calls_count_nothing_and_a_server_counts_what_needs_a_thread() -> None:

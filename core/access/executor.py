@@ -7,21 +7,17 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterable, Sequence
 from typing import TYPE_CHECKING, TypeVar, cast
 
-from msgspec.structs import replace
-
 from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import CONTEXT, changes_rows, facts
+from phantomdb.core.plans.facts import changes_rows
 from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.changes.programs import ChangeProgram
-    from phantomdb.core.query.fast.brevity import BriefQuery
     from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.query_executor import Profile
     from phantomdb.core.query.result import Result, Row, RowStream
@@ -34,7 +30,7 @@ S = TypeVar("S", bound=plan.Statement)
 
 
 class GuardedQueries(PreparedQueries):
-    """The cache of prepared queries as one session may use it."""
+    """The cache of prepared queries as one session may use it. What it gives takes the parameters of guarded()."""
 
     def __init__(self, session: SessionState, shared: PreparedQueries) -> None:
         self.engine, self._cache, self._session, self._shared = shared.engine, shared._cache, session, shared
@@ -61,44 +57,12 @@ class GuardedQueries(PreparedQueries):
 
     def of(self, query: plan.Query, catalog: Catalog) -> PreparedQuery:
         guarded = self.guarded(query, catalog)
-        if guarded is None or guarded.statement is query:
-            return self.shared.of(query, catalog)
-        return cast("PreparedQuery", _GuardedQuery(self._session, guarded, self.shared.of(guarded.statement, catalog)))
-
-    def brief(self, query: plan.Query, catalog: Catalog, rows_max: int) -> BriefQuery | None:
-        guarded = self.guarded(query, catalog)
-        if guarded is None:
-            return self.shared.brief(query, catalog, rows_max)
-        brief = self.shared.brief(guarded.statement, catalog, rows_max) if guarded.has_brief_values else None
-        return None if brief is None else replace(brief, parameters=guarded.parameters)
+        return self.shared.of(query if guarded is None else guarded.statement, catalog)
 
     def change(self, statement: plan.Change, catalog: Catalog, *, is_for_vector: bool = False) -> ChangeProgram:
         guarded = self.guarded(statement, catalog)
         return self.shared.change(
             statement if guarded is None else guarded.statement, catalog, is_for_vector=is_for_vector
-        )
-
-
-class _GuardedQuery:
-    """The part of a PreparedQuery that frontends use."""
-
-    __slots__ = ("_guarded", "_prepared", "_session")
-
-    def __init__(self, session: SessionState, guarded: Guarded[plan.Query], prepared: PreparedQuery) -> None:
-        self._session, self._guarded, self._prepared = session, guarded, prepared
-
-    def rows(
-        self,
-        core: TransactionCore | None,
-        parameters: Sequence[object],
-        rows: RowTransaction | None = None,
-        version: bytes | None = None,
-        check: Callable[[], None] | None = None,
-    ) -> object:
-        if self._session.cancellation is None and facts(self._prepared.query.plan).traits & CONTEXT:
-            return None  # a policy needs the context of a running statement
-        return self._prepared.rows(
-            core, self._guarded.parameters(self._session, parameters), rows and rows.unguarded, version, check
         )
 
 

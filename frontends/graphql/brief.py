@@ -1,23 +1,30 @@
-"""The direct run of a brief query: at a snapshot, without a Transaction, and in a server without a thread.
+"""A brief query runs its fields inline, as prepared statements (core/query/fast/statements.py).
 
 A query is brief if it has few fields, none of them in Python, and each of its plans is (core/query/fast/brevity.py).
 A run gives up when it meets many rows or an error. It has had no effect then, and the session runs the query. Since it
-cannot take long, it needs no time limit and nothing cancels it.
+cannot take long, it needs no time limit, and in a server no thread.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.rows.work_limit import require_thread
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
+from phantomdb.core.query.fast.plans import prepare
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.fast.statements import Prepared
     from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.frontends.graphql.planning.compiler import CompiledField
 
 ROWS_MAX = 1000  # that all root fields may read together, which takes about as long as the request itself
+STEPS_MAX = 200_000  # rows times the parts of a plan, so that a long condition sees fewer rows
 FIELDS_MAX = 200  # of the operation, aliases and those of fragments counted
 # A server's loop has these limits, too.
 TEXT_CHARACTERS_MAX = 16 << 10
@@ -26,26 +33,46 @@ RESPONSE_BYTES_MAX = 128 << 10
 
 
 def read_directly(
-    session: Session, fields: Sequence[CompiledField], parameters: Sequence[object], catalog: Catalog, version: bytes
-) -> list[object] | None:
-    """Returns the values of root fields that were compiled for `catalog`, whose version row is `version`. None: it
-    gives up."""
-    if session.engine.store.term.locks.strong and session.settings.default_isolation != "serializable":
-        return None  # it may have to wait for a lock on a table
-    prepared, values = session.executor.prepared, list[object]()
-    probe = None if len(fields) == 1 else session.probe()  # a single run takes a snapshot, and compares the version
+    session: Session, fields: Sequence[CompiledField], parameters: Sequence[object], catalog: Catalog
+) -> list[object] | Reason:
+    """Returns the values of root fields that were compiled for `catalog`, or why the session has to run them."""
     try:
-        if probe is not None and session.engine.tables.catalogs.at(probe).version != catalog.version:
-            return None
-        core = None if probe is None else probe.core
-        for field in fields:
-            query = prepared.brief(field.query, catalog, ROWS_MAX // len(fields))
-            if query is None or (rows := query.rows(session, core, parameters, version)) is None:
-                return None
-            values.append(field.value(rows))
+        if len(fields) == 1:
+            return _read(session, fields, parameters, catalog)
+        if session.engine.store.term.locks.strong and session.settings.default_isolation != "serializable":
+            return "sql_gave_up"  # it may have to wait for a lock on a table
+        snapshot, read = session.probe(), partial(_read, session, fields, parameters, catalog)
+        try:
+            return session.nested(session.all_rows_of(snapshot), read, is_enclosed=True, may_write=False)
+        finally:
+            snapshot.rollback()
     except AT_ONCE_ERRORS:  # the session reports it
-        return None
-    finally:
-        if probe is not None:
-            probe.rollback()
+        return "sql_gave_up"
+
+
+def _read(
+    session: Session, fields: Sequence[CompiledField], parameters: Sequence[object], catalog: Catalog
+) -> list[object] | Reason:
+    values = list[object]()
+    for field in fields:
+        prepared = _prepared(session, field, catalog, ROWS_MAX // len(fields))
+        if prepared.direct is None or prepared.direct.takes_numbers or not prepared.may_run_inline:
+            return "sql_context"
+        if (result := prepared.run_inline(session, parameters)) is None:
+            return prepared.why_in_session()
+        values.append(field.value(result.fetchall()))
     return values
+
+
+def _prepared(session: Session, field: CompiledField, catalog: Catalog, rows_max: int) -> Prepared:
+    """The statement lasts as long as its query, whose plan the session makes and renews."""
+    queries = session.executor.prepared
+    query = queries.of(field.query, catalog)
+    if (prepared := query.statement) is None or not prepared.is_for(catalog):
+        require_thread()
+        prepared = prepare(field.query, queries, catalog, "SELECT", field.tables, is_typed=True)
+        assert prepared is not None
+        if prepared.direct is not None:
+            prepared.direct.is_silent = True
+        query.statement, query.inline_rows = prepared, min(rows_max, STEPS_MAX // len(list(walk(query.query.plan))))
+    return prepared

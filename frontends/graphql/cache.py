@@ -14,7 +14,6 @@ from graphql import GraphQLError
 
 from phantomdb.core.access.rights import Rights, rights_of
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.catalog.storage import version_row
 from phantomdb.core.query.engine import Inherited, QueryEngine
 from phantomdb.core.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
 from phantomdb.core.support.bounded import Bounded
@@ -46,7 +45,6 @@ class CachedSchema:
 
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
-        self.version_row = version_row(schema.catalog.version)
         self._forget_documents()
 
     def make_room(self) -> None:

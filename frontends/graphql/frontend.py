@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from phantomdb.core.activity.history import Statement as ObservedStatement
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.roles import AnyRole
+    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")
@@ -310,7 +311,7 @@ class GraphqlSession:
             if collections is None or counter is None or not all(fields.are_current(*one) for one in collections):
                 return None
             began_s = counter.start_clock()
-            if (values := limited(self._read_directly, cached, request)) is None:
+            if isinstance(values := limited(self._read_directly, cached, request), str):
                 return None
             data, errors = json_writer.write(request.compiled.shape, tuple(values), RESPONSE_BYTES_MAX)
         except (GraphQLError, *AT_ONCE_ERRORS):
@@ -468,11 +469,11 @@ class GraphqlSession:
         if not operation.is_mutation:
             counter = self._counter_of(operation)
             began_s = 0.0 if counter is None else counter.start_clock()
-            if (fetched := self._read_directly(cached, request)) is not None:
+            if not isinstance(fetched := self._read_directly(cached, request), str):
                 if counter is not None:
                     counter.note(session, began_s, 0)
                 return use(fetched)
-            session.engine.shortcuts.missed("graphql_gave_up")
+            session.engine.shortcuts.missed(fetched)
         if self._text is not None and self._statement is None:  # only now: the fast path is not shown
             self._statement = session.backend.begin(session, "graphql", self._text)
             session.backend.require_alive()
@@ -532,8 +533,8 @@ class GraphqlSession:
             operation.counter = RunCounter("graphql", normalized("graphql", self._text[:TEXT_MAX]), is_sampled=True)
         return operation.counter
 
-    def _read_directly(self, cached: CachedSchema, request: Request) -> list[object] | None:
-        """The values of a brief query outside a transaction; None: the session has to run it."""
+    def _read_directly(self, cached: CachedSchema, request: Request) -> list[object] | Reason:
+        """The values of a brief query outside a transaction, or why the session has to run it."""
         session, compiled = self.session, request.compiled
         if (
             not (compiled.is_simple and session.engine.shortcuts.are_on)
@@ -542,8 +543,8 @@ class GraphqlSession:
             or session.executor.profiles is not None
             or session.engine.store.is_sharded
         ):
-            return None
-        return read_directly(session, compiled.fields, request.parameters, cached.schema.catalog, cached.version_row)
+            return "sql_context"
+        return read_directly(session, compiled.fields, request.parameters, cached.schema.catalog)
 
     def _in_time(self, call: Callable[[], T]) -> T:
         session, most = self.session, self.limits.timeout_s

@@ -10,15 +10,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from msgspec import Struct
-
-from phantomdb.core._ext.rows.runs.plans import PreparedRun
-from phantomdb.core._ext.values.giving_up import WouldBlock
 from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
-from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, facts
+from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS
 from phantomdb.core.query.planning.access import choose
@@ -26,9 +22,7 @@ from phantomdb.core.storage.sharding.router import NotNow
 from phantomdb.core.values import JSON_TEXT, Kind
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.state import SessionState
 
 _PARTS = (
     plan.Scan,
@@ -97,38 +91,10 @@ _OF_FIXED_SIZE = frozenset(
 )
 _SHORT = _OF_FIXED_SIZE | {Kind.DECIMAL, Kind.NULL}
 
-STEPS_MAX = 200_000  # rows times the parts of the plan, so that a long condition sees fewer rows
 AGGREGATE_GROWTH, GROWTH_LIMIT = 10, 1000  # two nested aggregates, with a few objects around them
 
 # After these a server's loop leaves the call to a thread, which may wait for the disk or another node.
 AT_ONCE_ERRORS = (*FALLBACK_ERRORS, NotNow, MemoryError, RecursionError)
-
-
-class BriefQuery(Struct, frozen=True):
-    """A query for a thread that must not be held up. `parameters` adds the values that its policies need."""
-
-    run: PreparedRun
-    rows_max: int
-    parameters: Callable[[SessionState, Sequence[object]], Sequence[object]] | None = None
-
-    def rows(
-        self, session: SessionState, core: TransactionCore | None, parameters: Sequence[object], version: bytes
-    ) -> list[tuple[object, ...]] | None:
-        """Returns the rows as `core` sees them, or without one as they are now. None: it gives up, as it does without
-        `core` if the catalog is no longer of that version. Raises AT_ONCE_ERRORS."""
-        values = parameters if self.parameters is None else self.parameters(session, parameters)
-        try:
-            rows = self.run.rows_inline(core, values, version, self.rows_max)
-        except WouldBlock:
-            return None
-        return rows if isinstance(rows, list) else None
-
-
-def brief_query(prepared: PreparedRun, root: plan.Node, rows_max: int) -> BriefQuery | None:
-    """Returns None if `root`, the plan of `prepared`, could take long or needs the context of a statement."""
-    if facts(root).traits & (CONTEXT | ELSEWHERE) or not is_brief(root):
-        return None
-    return BriefQuery(prepared, min(rows_max, STEPS_MAX // len(list(walk(root)))))
 
 
 def is_brief(node: plan.Node | plan.Expression, catalog: Catalog | None = None, *, is_in_session: bool = False) -> bool:

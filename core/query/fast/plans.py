@@ -15,7 +15,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, MODIFIES, ROUTINE, VOLATILE, facts, only_reads
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.needs import needs_session
-from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS, fitting, parameter_count
+from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS, exactly, fitting, parameter_count
 from phantomdb.core.query.fast.statements import Parameters, Prepared, add_relations, direct_run
 from phantomdb.core.query.result import Result
 
@@ -36,13 +36,14 @@ def prepare(
     is_typed: bool = False,
 ) -> Prepared | None:
     """Returns None only for the forms of plans that earlier releases built. `catalog`: the one with which the statement
-    was bound; `used`: the relations that it names. `is_typed`: its parameters always have the declared types."""
+    was bound; `used`: the relations that it names. `is_typed`: its parameters always have the declared types, and
+    further ones may follow them."""
     if isinstance(statement, plan.Steps) or (isinstance(statement, plan.Query) and statement.locks is not None):
         return None
     result = Prepared(statement, catalog, tag, tuple(used))
     try:
         guarded = result.guarded = prepared.guarded(statement, catalog)
-        _find_direct_run(result, statement if guarded is None else guarded.statement, prepared.shared)
+        _find_direct_run(result, statement if guarded is None else guarded.statement, prepared.shared, is_typed)
     except (QueryError, RecursionError):  # the session reports it, as what the role may not do
         return result
     if (direct := result.direct) is None:
@@ -50,14 +51,14 @@ def prepare(
     add_relations(direct, result.used if guarded is None else (*result.used, *guarded.used))
     if guarded is not None and (guarded.session_values is not None or guarded.run_values is not None):
         result.policy_values = _with_policy_values(statement, guarded, is_typed=is_typed)
-    elif is_typed and direct.fits is not None:
+    if is_typed and direct.fits is not None:
         direct.fits.is_trusting = True
     if result.policy_values is None and not result.needs_context:
         result.bare = direct
     return result
 
 
-def _find_direct_run(result: Prepared, statement: plan.Statement, queries: PreparedQueries) -> None:
+def _find_direct_run(result: Prepared, statement: plan.Statement, queries: PreparedQueries, is_typed: bool) -> None:
     if not isinstance(statement, plan.Query) or facts(statement.plan).traits & MODIFIES:
         from phantomdb.core.query.fast import changes  # imported here since they load the modules for tables
 
@@ -68,7 +69,8 @@ def _find_direct_run(result: Prepared, statement: plan.Statement, queries: Prepa
     query = queries.of(statement, result.catalog)
     root = query.query.plan
     traits = facts(root).traits
-    if needs_session(root, tries_functions=True, takes_numbers=True) or (fits := fitting(root)) is None:
+    fits = exactly(()) if is_typed else fitting(root)
+    if fits is None or needs_session(root, tries_functions=True, takes_numbers=True):
         return
     takes_numbers = needs_session(root, tries_functions=True)
     reads_rows = (isinstance(part, plan.Scan | plan.With | plan.TableFunction) for part in walk(root))
@@ -88,7 +90,7 @@ def _with_policy_values(
     fits = is_tested and fitting((tuple(part for part in walk(statement) if isinstance(part, plan.Parameter)),))
 
     def values_of(session: Session, parameters: Parameters) -> Parameters | None:
-        if len(parameters) != count or fits is None:
+        if not (is_typed or len(parameters) == count) or fits is None:
             return None
         try:
             values = parameters if isinstance(fits, bool) else fits(parameters)

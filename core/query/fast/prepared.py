@@ -50,7 +50,7 @@ if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.query.changes.programs import ChangeProgram
     from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.fast.brevity import BriefQuery
+    from phantomdb.core.query.fast.statements import Prepared
     from phantomdb.core.query.fragments.asking import DistributedQuery
     from phantomdb.core.query.planning.confinement import Confinement
     from phantomdb.core.query.planning.statistics import PlannerStatistics
@@ -136,7 +136,7 @@ class PreparedQuery(PreparedRun):
         self._limits = self._deciding = ()
         self._values: Values = ()  # for which this is a variant
         self._variants: dict[Values, PreparedQuery] = {}  # a variant may have variants, and keeps them here, too
-        self._brief: dict[int, BriefQuery | None] = {}
+        self.statement: Prepared | None = None  # that runs it, for a frontend that keeps only plans
         self._steps: dict[int, float] = {}  # by which the limit of a table may be extended
 
     def confine(self) -> None:
@@ -363,13 +363,6 @@ class PreparedQuery(PreparedRun):
 
         return is_brief(self.query.plan, self.catalog)
 
-    def brief(self, rows_max: int) -> BriefQuery | None:
-        if rows_max not in self._brief:
-            from phantomdb.core.query.fast.brevity import brief_query  # only a server asks
-
-            self._brief[rows_max] = brief_query(self, self.query.plan, rows_max)
-        return self._brief[rows_max]
-
     def has_many_rows(self) -> bool:
         """Whether the query is expected to read so many rows that a change with it needs the general path, where it can
         be cancelled."""
@@ -413,11 +406,6 @@ class PreparedQueries(SharedCache):
         if len(newest := self._newest) > NEWEST_QUERIES:
             newest.popleft().drop_unrepeated_plan()
         return prepared
-
-    def brief(self, query: plan.Query, catalog: Catalog, rows_max: int) -> BriefQuery | None:
-        """The query for a server's loop, which gives up after reading `rows_max` rows; None: it is not for one. It
-        serves the sessions with the same `guard_key()`."""
-        return self.of(query, catalog).brief(rows_max)
 
     def change(self, statement: plan.Change, catalog: Catalog, *, is_for_vector: bool = False) -> ChangeProgram:
         """The program of a change, from the cache if possible. `is_for_vector`: that executor will run its query."""

@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core.query.fast.brevity import BriefQuery
 from phantomdb.core.query.fast.prepared import PREPARED_QUERIES
 from phantomdb.frontends.graphql import brief
 from phantomdb.server.service import RequestSession
@@ -80,6 +79,17 @@ def test_brief_queries_need_no_thread(asker: Asker) -> None:
         assert asker.repeated(query) == "loop", query
 
 
+def test_a_view_that_asks_for_the_time_needs_none_but_one_that_takes_numbers_does(asker: Asker) -> None:
+    asker.client.sql(
+        "CREATE SEQUENCE ticket; CREATE VIEW clock AS SELECT now() > '2020-01-01' AS is_late; "
+        "CREATE VIEW queue AS SELECT nextval('ticket')::int AS place"
+    )
+    assert asker.repeated("{ clock { isLate } }") == "loop"
+    assert asker.repeated("{ clock { isLate } postById(id: 1) { id } }") == "loop"
+    answers = [asker.ask("{ queue { place } }") for _ in range(5)]
+    assert answers == [({"queue": [{"place": place}]}, "thread") for place in range(1, 6)]
+
+
 def test_other_values_in_variables_or_in_the_text_need_none_either(asker: Asker) -> None:
     asker.repeated(BY_ID, id=1)
     assert asker.ask(BY_ID, id=5) == ({"postById": {"title": "post 5", "author": {"name": "author 6"}}}, "loop")
@@ -140,16 +150,15 @@ def test_a_new_definition_counts_at_once(asker: Asker, query: str) -> None:
 
 def test_all_fields_read_one_snapshot(asker: Asker, monkeypatch: pytest.MonkeyPatch) -> None:
     asker.repeated(TWO_FIELDS)
-    rows, database = BriefQuery.rows, asker.client.service.database
+    prepared, database = brief._prepared, asker.client.service.database
 
     def with_a_change(*arguments: Any) -> Any:
-        found = rows(*arguments)
         writer = threading.Thread(target=database.sql, args=("UPDATE author SET name = 'other' WHERE id = 1",))
         writer.start()
         writer.join()
-        return found
+        return prepared(*arguments)
 
-    monkeypatch.setattr(BriefQuery, "rows", with_a_change)
+    monkeypatch.setattr(brief, "_prepared", with_a_change)
     assert asker.ask(TWO_FIELDS) == ({"a": {"title": "post 1"}, "b": {"name": "author 1"}}, "loop")
 
 
@@ -192,6 +201,7 @@ def test_they_are_counted(asker: Asker) -> None:
     asker.repeated(BY_ID, id=1)
     calls = asker.client.rows("SELECT sum(calls)::int FROM pg_stat_statements WHERE query LIKE '%postById%'")
     assert calls == [[RUNS_TO_LEARN + 1]]
+    assert asker.client.rows("SELECT calls FROM pg_stat_statements WHERE query = ''") == [], "not each field again"
 
 
 # -------------------------------------------------------------------- users

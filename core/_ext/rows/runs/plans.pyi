@@ -49,6 +49,7 @@ class PreparedRun:
     _confined: object  # None: for_run() has no other query
     _passed: int
     _to_pass: int
+    inline_rows: int  # that an inline run may read; at first 250
     def _is_stale(self) -> bool:
         """Whether a table has more changes than its limit, so that another plan may be better."""
     def rows(
@@ -61,7 +62,8 @@ class PreparedRun:
         consume: _Consume | None = None,
     ) -> Any:
         """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing.
-        An inline run raises as rows_inline() instead, after 250 rows."""
+        An inline run raises WouldBlock instead, and also if the query must be planned first, after `inline_rows`, at
+        the limit of work_limit.pyx, or when a search has read so many entries that it checks whether to go on."""
     def few_rows(
         self,
         core: TransactionCore,
@@ -71,8 +73,3 @@ class PreparedRun:
         rows: RowTransaction | None = None,
     ) -> Any:
         """rows(), but None if the plan costs more than that, or `needs_rows`. `rows` are for the plan's changes."""
-    def rows_inline(
-        self, core: TransactionCore | None, parameters: Sequence[object], version: bytes, rows_max: int
-    ) -> Any:
-        """rows() as an inline run. Raises WouldBlock if the query must be planned first, after `rows_max` rows, at the
-        limit of work_limit.pyx, or when a search has read so many entries that it checks whether to go on."""

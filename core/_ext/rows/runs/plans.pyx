@@ -3,7 +3,7 @@ from libc.math cimport INFINITY
 
 from .change_counts cimport ChangeCounts
 from ..row_operators cimport RowProgram
-from ..work_limit cimport is_inline, limit_work
+from ..work_limit cimport is_inline
 
 from ...values.giving_up import GiveUp as _GiveUp, WouldBlock as _WouldBlock
 from ..row_operators import TooManyRows as _TooManyRows
@@ -59,8 +59,11 @@ cdef class PreparedRun:
     cdef public ChangeCounts _changed
     cdef public object _confined
     cdef public tuple _limits, _deciding
-    cdef public Py_ssize_t _passed, _to_pass
+    cdef public Py_ssize_t _passed, _to_pass, inline_rows
     cdef int inline_passed, inline_to_pass
+
+    def __cinit__(self):
+        self.inline_rows = BRIEF_ROWS
 
     def _is_stale(self):
         return self.is_stale()
@@ -86,7 +89,7 @@ cdef class PreparedRun:
             if (confined := self.for_run(core, parameters)) is not self:
                 return (<PreparedRun?> confined).result(core, parameters, rows, version, check, consume, most_cost)
         if is_inline():
-            return self.result_inline(core, parameters, rows, version, consume, most_cost, BRIEF_ROWS)
+            return self.result_inline(core, parameters, rows, version, consume, most_cost, self.inline_rows)
         if plan is None or self.is_stale():
             plan = self.row_plan(core)
         if self._deciding and (variant := self._variant(parameters)) is not self:
@@ -103,13 +106,6 @@ cdef class PreparedRun:
             return None
         self._passed = 0
         return result
-
-    def rows_inline(self, core, parameters, version, rows_max):
-        cdef bint was_limited = limit_work(True)
-        try:
-            return self.result_inline(core, parameters, None, version, None, INFINITY, rows_max)
-        finally:
-            limit_work(was_limited)
 
     cdef object result_inline(self, core, parameters, rows, version, consume, double most_cost, rows_max):
         """Each time that a run gives up, twice as many of the next are not tried."""

@@ -23,6 +23,7 @@ class RunCounter:
     text: str
     is_sampled: bool
     is_part: bool  # of a transaction that is counted otherwise, although none is open after it
+    is_silent: bool  # it counts nothing, since its caller does
     def __init__(self, language: str, text: str, *, is_sampled: bool) -> None: ...
     def start_clock(self) -> float:
         """What note() takes as `began_s`."""

@@ -46,7 +46,7 @@ cdef inline double start_of_run(RunCounter counter) noexcept:
 
 
 cdef inline int add_run(RunCounter counter, SessionFields session, double began_s, long long rows) except -1:
-    if session.backend.statement is not None or session.call_stack.depth:
+    if counter.is_silent or session.backend.statement is not None or session.call_stack.depth:
         return 0
     if began_s:
         counter.duration_s = monotonic_s() - began_s
@@ -60,7 +60,7 @@ cdef class RunCounter:
     """Counts the runs of one statement in pg_stat_statements."""
 
     cdef public str language, text
-    cdef public bint is_sampled, is_part
+    cdef public bint is_sampled, is_part, is_silent
     cdef double duration_s           # of the last run that was timed
     cdef int untimed                 # runs until the next
 
