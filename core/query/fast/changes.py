@@ -5,7 +5,6 @@ A direct run finds its rows by the row executor, and only if these are few, sinc
 
 from __future__ import annotations
 
-import datetime
 import re
 from functools import partial
 from typing import TYPE_CHECKING
@@ -28,7 +27,7 @@ from phantomdb.core.query.result import Result, Row
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.tables.rules import takes_values
 from phantomdb.core.values import Kind, Type
-from phantomdb.core.values.casts import Caster, caster
+from phantomdb.core.values.casts import caster
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_expressions import ParameterTypes
@@ -169,49 +168,27 @@ def _without_checked_cast(cell: plan.Expression, column_type: Type) -> plan.Expr
 
 
 def _iso_conversion(cell: plan.Expression) -> RowExpression | None:
-    """Returns the conversion of a text parameter to a date or timestamp, or None if the cell is something else. The
-    conversion accepts only the ISO format, since any other depends on settings."""
+    """Returns the cast of a text parameter to a date or timestamp for a run without a context, or None if the cell is
+    something else. It gives up at any text but one in ISO format, which means the same at all times and in all
+    sessions."""
     if not (isinstance(cell, plan.Cast) and isinstance(cell.argument, plan.Parameter) and cell.type.is_primitive):
         return None
-    if cell.argument.type.kind is not Kind.TEXT or (parse := _ISO_PARSERS.get(cell.type.kind)) is None:
+    if cell.argument.type.kind is not Kind.TEXT or (form := _ISO_FORMS.get(cell.type.kind)) is None:
         return None
-    value = FunctionValue(parse, [ColumnValue(cell.argument.index)], True)
-    whole = Type(cell.type.kind)
-    return value if cell.type == whole else FunctionValue(caster(whole, cell.type), [value], True)
+    cast = caster(cell.argument.type, cell.type)
+
+    def convert(text: str) -> object:
+        if not form.fullmatch(text):
+            raise GiveUp
+        return cast(text)
+
+    return FunctionValue(convert, [ColumnValue(cell.argument.index)], True)
 
 
-def _iso_date(text: str | None) -> datetime.date | None:
-    """Parses a date in ISO format. Raises GiveUp for any other text, which may be "today" or depend on a setting."""
-    if text is None:
-        return None
-    if not _DATE.fullmatch(text):
-        raise GiveUp
-    try:
-        return datetime.date.fromisoformat(text)
-    except ValueError:  # there is no such day
-        raise GiveUp from None
-
-
-def _iso_timestamp(text: str | None, *, has_zone: bool) -> datetime.datetime | None:
-    """Parses a timestamp in ISO format, with or without an offset. Raises GiveUp as _iso_date() does."""
-    if text is None:
-        return None
-    match = _TIMESTAMP.fullmatch(text)
-    if match is None or (match[1] is not None) is not has_zone:
-        raise GiveUp
-    try:
-        timestamp = datetime.datetime.fromisoformat(text)
-        return timestamp.astimezone(datetime.UTC) if has_zone else timestamp
-    except (ValueError, OverflowError):
-        raise GiveUp from None
-
-
-_DATE = pattern(r"\d{4}-\d\d-\d\d", re.ASCII)
-_TIMESTAMP = pattern(
-    r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-](?:0\d|1[0-5])(?::[0-5]\d)?)?", re.ASCII
-)
-_ISO_PARSERS: dict[Kind, Caster] = {
-    Kind.DATE: _iso_date,
-    Kind.TIMESTAMP: partial(_iso_timestamp, has_zone=False),
-    Kind.TIMESTAMPTZ: partial(_iso_timestamp, has_zone=True),
+_DATE = r"\d{4}-\d\d-\d\d"
+_TIMESTAMP = _DATE + r"[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?"
+_ISO_FORMS = {
+    Kind.DATE: pattern(_DATE, re.ASCII),
+    Kind.TIMESTAMP: pattern(_TIMESTAMP, re.ASCII),
+    Kind.TIMESTAMPTZ: pattern(_TIMESTAMP + r"(?:Z|[+-]\d\d(?::\d\d)?)", re.ASCII),
 }

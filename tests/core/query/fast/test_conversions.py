@@ -48,3 +48,20 @@ def test_a_key_is_found_whatever_was_asked_first(type_: str, first: object, late
         db.sql(f"INSERT INTO t VALUES (?::{type_})", [later])
         found = [db.sql(f"SELECT x FROM t WHERE x = ?::{type_}", [one]).fetchall() for one in (first, first, later)]
         assert list(map(len, found)) == [0, 0, 1]
+
+
+@pytest.mark.parametrize("type_", ["date", "timestamp", "timestamptz"])
+def test_a_text_gives_the_time_that_its_cast_gives(type_: str) -> None:
+    def outcome(text: str, value: str | None) -> object:
+        try:
+            return db.sql(text, [value]).fetchall()
+        except QueryError as error:
+            return error.sqlstate
+
+    days = "2024-03-01", "0012-02-03", "9999-12-31", "2023-02-29", "01/02/2024"
+    clocks = "", " 10:00", "T24:00:00", " 10:00:60", " 10:00:00.5Z", " 23:00-15:59", " 10:00+16", " 10:00+01:60"
+    with phantomdb.open(":memory:") as opened, opened.session() as db:
+        db.sql(f"SET timezone = 'Asia/Tokyo'; SET datestyle = 'ISO, DMY'; CREATE TABLE t (x {type_})")
+        for value in [*[day + clock for day in days for clock in clocks], None]:
+            expected = outcome(f"SELECT ?::text::{type_}", value)
+            assert outcome("INSERT INTO t VALUES (?) RETURNING x", value) == expected, value
