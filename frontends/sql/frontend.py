@@ -100,8 +100,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
     def cached_by_shape(self, text: str) -> tuple[Prepared, GeneralText | None] | None:
         """Returns cached() for a text without parameters, and the general text of the prepared statement if that takes
         constants as its values."""
-        shape, constants, rows = _lifted(text) or ("", [], None)
-        template = self._plans.templates.get(shape) if constants and rows is None else None
+        shape, constants = self._constants(text)
+        template = self._plans.templates.get(shape) if constants else None
         if template is not None and template.takes(constants, self.session.scope):
             general = template.general(text, shape, constants, self.session.scope)
             if (fast := self.cached(general.text, general.values)) is not None:
@@ -117,8 +117,6 @@ class SqlSession(KnownTexts, BaseSqlSession):
         shape, constants, rows = lifted
         if rows is not None:
             return self._insert_constants(shape, rows)
-        if not constants:
-            return None
         if len(constants) >= LONG_LIST and (long := self._listed(text)) is not None:
             with long.placing():
                 return self.execute_stored(long.text, long.lists)
@@ -183,20 +181,21 @@ class SqlSession(KnownTexts, BaseSqlSession):
             raise
 
     def with_lifted(self, text: str, run: Callable[[parse.Statement, Parameters], T]) -> T | None:
-        shape, constants, rows = _lifted(text) or ("", [], None)
-        if not constants or rows is not None or not self.session.engine.shortcuts.are_on:
-            return None
         return self._generally(
-            text, shape, constants, lambda general, values: run(self._plans.statements(general)[0], values)
+            text, *self._constants(text), lambda general, values: run(self._plans.statements(general)[0], values)
         )
+
+    def _constants(self, text: str) -> tuple[str, Sequence[Constant]]:
+        """Returns the shape of a text, and those of its constants for which parameters might stand."""
+        shape, constants, rows = _lifted(text) or ("", [], None)
+        return shape, constants if rows is None and self.session.engine.shortcuts.are_on else ()
 
     def _generally(
         self, text: str, shape: str, constants: Sequence[Constant], run: Callable[[str, Parameters], T]
     ) -> T | None:
         """Calls `run` with the text in which parameters replace the constants. Returns None if no plan is shared in
         that way."""
-        template = self._template(text, shape, constants)
-        if not template.takes(constants, self.session.scope) or template.parameter_count:
+        if (template := self._template(text, shape, constants)) is None or template.parameter_count:
             return None
         parameters = [constants[index] for index in template.free]
         general = template.text(text, constants)
@@ -238,19 +237,20 @@ class SqlSession(KnownTexts, BaseSqlSession):
     def generalized(self, text: str) -> GeneralText | None:
         """Returns, for a text that may have parameters, the one in which further parameters replace its constants.
         Returns None if no other text has differed from it only in such constants."""
-        shape, constants, rows = _lifted(text) or ("", [], None)
-        if not constants or rows is not None or not self.session.engine.shortcuts.are_on:
-            return None
-        template, scope = self._template(text, shape, constants), self.session.scope
-        return template.general(text, shape, constants, scope) if template.takes(constants, scope) else None
+        shape, constants = self._constants(text)
+        template = self._template(text, shape, constants)
+        return None if template is None else template.general(text, shape, constants, self.session.scope)
 
-    def _template(self, text: str, shape: str, constants: Sequence[Constant]) -> Template:
-        """Returns the template of the shape, once that has seen this text."""
+    def _template(self, text: str, shape: str, constants: Sequence[Constant]) -> Template | None:
+        """Shows the text to the template of its shape, and returns that if it takes these constants."""
+        if not constants:
+            return None
         templates = self._plans.templates
         if (template := templates.get(shape)) is None:
-            return templates.put(shape, Template(list(map(hash, constants))))
-        after = template.after(constants, lambda: self._liftable(text, constants))
-        return template if after is template else templates.put(shape, after)
+            template = templates.put(shape, Template(list(map(hash, constants))))
+        elif (after := template.after(constants, lambda: self._liftable(text, constants))) is not template:
+            template = templates.put(shape, after)
+        return template if template.takes(constants, self.session.scope) else None
 
     def _liftable(self, text: str, constants: Sequence[Constant]) -> Liftable:
         """A collection converts 1.5 and '2024-03-01' for their fields if they are written so, but stores parameters as
@@ -438,14 +438,9 @@ class SqlSession(KnownTexts, BaseSqlSession):
             with long.placing():
                 return self.run_with(long.text, long.lists, use)
         parameters = own_values(parameters)
-        if not parameters and self.session.settings.only_executor is None and (lifted := _lifted(text)) is not None:
-            shape, constants, rows = lifted
-            outcome = (
-                None
-                if rows is not None or not constants
-                else self._generally(
-                    text, shape, constants, lambda general, values: (self._run_with(general, values, use),)
-                )
+        if not parameters and self.session.settings.only_executor is None:
+            outcome = self._generally(
+                text, *self._constants(text), lambda general, values: (self._run_with(general, values, use),)
             )
             if outcome is not None:
                 return outcome[0]

@@ -17,7 +17,7 @@ from contextlib import AbstractContextManager, suppress
 from functools import partial
 from itertools import cycle
 from operator import is_
-from typing import IO, TYPE_CHECKING, Literal, NamedTuple, TypeVar, cast
+from typing import IO, TYPE_CHECKING, NamedTuple, TypeVar, cast
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.runs.statements import RunCounter
@@ -51,7 +51,7 @@ from phantomdb.frontends.sql.routines.origins import Subject, context_of, subjec
 from phantomdb.frontends.sql.settings import PreparedStatement, repeated
 from phantomdb.frontends.sql.settings.checks import milliseconds
 from phantomdb.frontends.sql.syntax.lifting import GeneralText
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
+from phantomdb.frontends.sql.syntax.parse import AFTER_FAILURE, CHANGES, OF_SAVEPOINTS, Statement, split
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
@@ -78,22 +78,6 @@ __all__ = [
 
 T = TypeVar("T")
 R = TypeVar("R")
-_Control = Literal["", "begin", "end", "savepoint", "rollback to", "alone"]
-_CONTROLS: dict[str, _Control] = {
-    "TRANS_STMT_BEGIN": "begin",
-    "TRANS_STMT_START": "begin",
-    "TRANS_STMT_COMMIT": "end",
-    "TRANS_STMT_ROLLBACK": "end",
-    "TRANS_STMT_SAVEPOINT": "savepoint",
-    "TRANS_STMT_RELEASE": "savepoint",
-    "TRANS_STMT_ROLLBACK_TO": "rollback to",
-}
-_PLAIN_CONTROLS = {
-    "TRANS_STMT_BEGIN": "BEGIN",
-    "TRANS_STMT_START": "BEGIN",
-    "TRANS_STMT_COMMIT": "COMMIT",
-    "TRANS_STMT_ROLLBACK": "ROLLBACK",
-}
 _RESETS = {"SELECT PG_ADVISORY_UNLOCK_ALL()", "CLOSE ALL", "UNLISTEN *", "RESET ALL"}
 _UNKNOWN = 705
 
@@ -293,7 +277,7 @@ class Statements:
         return None
 
     def _require_usable(self, statement: Statement) -> None:
-        if self.session.transaction_state.is_failed and _control(statement) not in ("end", "rollback to"):
+        if self.session.transaction_state.is_failed and statement.control not in AFTER_FAILURE:
             self.session.transaction_state.refuse()
 
     # ---------------------------------------------------------------- routes
@@ -384,19 +368,19 @@ class Statements:
         """Runs a statement in the transaction that it belongs to."""
         session = self.session
         if not self.is_implicit:
-            if not is_last and not session.in_transaction and not _control(statement):
+            if not is_last and not session.in_transaction and not statement.control:
                 self.begin()
             return work()
-        if not (control := _control(statement)):
+        if not (control := statement.control):
             return work()
         node = statement.node.get("TransactionStmt", {})
-        if control == "begin":
+        if control == "BEGIN":
             settings.set_modes(session, node.get("options", []))
             self.is_implicit = False
             return Result(tag="BEGIN")
-        if control in ("savepoint", "rollback to") or (control == "end" and "chain" in node):
+        if control in OF_SAVEPOINTS or "chain" in node:
             raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
-        if control == "end":
+        if control in ("COMMIT", "ROLLBACK"):
             self.is_implicit = False
             session.notices.append(warning("there is no transaction in progress", NoActiveTransaction.sqlstate))
         return work()
@@ -488,10 +472,7 @@ class Statements:
         with this tag. A BEGIN with modes always gives up: it needs beginning()."""
         if tag in ("SAVEPOINT", "RELEASE"):
             return self.savepoint_shortcut(statement, tag)
-        if tag not in _PLAIN_CONTROLS.values():
-            return None
-        node = statement.node["TransactionStmt"]
-        if _PLAIN_CONTROLS.get(node["kind"]) != tag or "chain" in node:
+        if not tag or statement.control != tag or "chain" in (node := statement.node["TransactionStmt"]):
             return None
         shortcut = self._shortcut(Control(tag, statement.text), ())
         return shortcut._replace(run=lambda *_: None) if shortcut is not None and "options" in node else shortcut
@@ -636,17 +617,3 @@ def _one_row(statement: Statement, types: Sequence[Type | None]) -> _Row | None:
     own = types[: len(row.parameters)]
     are_alike = not types or (len(types) == len(own) * count and all(map(is_, types, cycle(own))))
     return _Row(row, own, count) if are_alike and VOID not in own else None
-
-
-def _control(statement: Statement) -> _Control:
-    """Returns what a statement does to its transaction. "alone": it cannot run in one."""
-    if statement.is_about_rows:
-        return ""
-    node = statement.node
-    if "TransactionStmt" in node:
-        return _CONTROLS.get(node["TransactionStmt"]["kind"], "")
-    if "DiscardStmt" in node:
-        is_alone = node["DiscardStmt"]["target"] == "DISCARD_ALL"
-    else:
-        is_alone = "is_vacuumcmd" in node.get("VacuumStmt", ())
-    return "alone" if is_alone else ""

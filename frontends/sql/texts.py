@@ -21,8 +21,7 @@ from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.settings import set_modes
 from phantomdb.frontends.sql.syntax.parse import Statement
 
-_BEGINNINGS = ("TRANS_STMT_BEGIN", "TRANS_STMT_START")
-_ENDINGS = ("TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK")
+_SEPARATE = ("BEGIN", "COMMIT", "ROLLBACK", "alone")  # these are no part of an implicit transaction
 _ONE_BY_ONE = "the text writes more than a transaction may: its statements are committed one by one"
 
 
@@ -38,9 +37,8 @@ def run(sql: BaseSqlSession, statements: Sequence[Statement]) -> Result:
                 note_partial_commit(error, isolation)
             raise
         if not (has_committed or sql.session.in_transaction):
-            has_committed = result.tag == "COMMIT" or "TRANS_STMT_ROLLBACK" not in map(
-                _kind_of, statements[index - 1 : index + 1]
-            )
+            around = [statement.control for statement in statements[index - 1 : index + 1]]
+            has_committed = result.tag == "COMMIT" or "ROLLBACK" not in around
     return result
 
 
@@ -48,10 +46,10 @@ def _run_next(sql: BaseSqlSession, statements: Sequence[Statement], index: int) 
     """Runs the statement at `index` with those that share its implicit transaction. Returns the last result, and where
     the text goes on."""
     end = index
-    while not sql.session.in_transaction and end < len(statements) and not _stands_alone(statements[end]):
+    while not sql.session.in_transaction and end < len(statements) and statements[end].control not in _SEPARATE:
         end += 1
-    after = _kind_of(statements[end]) if index < end < len(statements) else ""
-    is_kept, is_undone = after in _BEGINNINGS, after == "TRANS_STMT_ROLLBACK"
+    after = statements[end].control if index < end < len(statements) else ""
+    is_kept, is_undone = after == "BEGIN", after == "ROLLBACK"
     if end - index <= 1 and not is_kept and not is_undone:
         return sql.run_part(statements[index]), index + 1
     result = run_together(sql, statements[index:end], is_kept=is_kept, is_undone=is_undone)
@@ -63,22 +61,6 @@ def _run_next(sql: BaseSqlSession, statements: Sequence[Statement], index: int) 
         sql.session.rollback()
         raise
     return Result(tag="BEGIN"), end + 1
-
-
-def _kind_of(statement: Statement) -> str:
-    if statement.is_about_rows:
-        return ""
-    return statement.node["TransactionStmt"]["kind"] if statement.kind == "TransactionStmt" else ""
-
-
-def _stands_alone(statement: Statement) -> bool:
-    if statement.is_about_rows:
-        return False
-    return (
-        statement.kind == "DiscardStmt"
-        or "is_vacuumcmd" in statement.node.get("VacuumStmt", ())
-        or (_kind_of(statement) in _BEGINNINGS + _ENDINGS)
-    )
 
 
 def run_alone(sql: BaseSqlSession, statement: Statement, parameters: Parameters = ()) -> Result:
@@ -106,7 +88,7 @@ def run_together(
             transaction._begin_holding()
             transaction.holder.age = 0
         for statement in statements:
-            if _kind_of(statement):
+            if statement.control:
                 raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
             result = sql.run(statement, parameters) if parameters else sql.run_part(statement)
         if is_undone:

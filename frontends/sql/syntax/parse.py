@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
 from itertools import chain
-from typing import TYPE_CHECKING, TypeGuard, TypeVar
+from typing import TYPE_CHECKING, Literal, TypeGuard, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -58,6 +58,18 @@ MANY_ROWS = 100  # of parameters; a statement with fewer is worth its own plan, 
 # characters ("+1") and about a hundred bytes of stack; a short text fits into the stack of any thread.
 _SHORT_CHARACTERS = 4096
 _STACK_BYTES, _STACK_BYTES_PER_CHARACTER = 8 << 20, 256
+Control = Literal["", "BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT", "RELEASE", "ROLLBACK TO", "alone"]
+_CONTROLS: dict[str, Control] = {
+    "TRANS_STMT_BEGIN": "BEGIN",
+    "TRANS_STMT_START": "BEGIN",
+    "TRANS_STMT_COMMIT": "COMMIT",
+    "TRANS_STMT_ROLLBACK": "ROLLBACK",
+    "TRANS_STMT_SAVEPOINT": "SAVEPOINT",
+    "TRANS_STMT_RELEASE": "RELEASE",
+    "TRANS_STMT_ROLLBACK_TO": "ROLLBACK TO",
+}
+AFTER_FAILURE = ("COMMIT", "ROLLBACK", "ROLLBACK TO")  # the controls that a failed transaction still accepts
+OF_SAVEPOINTS = ("SAVEPOINT", "RELEASE", "ROLLBACK TO")
 # The kinds of nodes that change rows, with their tags; the first words of definitions.
 CHANGES = {"InsertStmt": "INSERT", "UpdateStmt": "UPDATE", "DeleteStmt": "DELETE", "MergeStmt": "MERGE"}
 DEFINITIONS = set("CREATE ALTER DROP COMMENT TRUNCATE REFRESH REINDEX CLUSTER GRANT REVOKE REASSIGN".split())
@@ -254,6 +266,18 @@ class Statement(Struct, dict=True):
         statement.word, statement.node = kind_of(node).removesuffix("Stmt").upper(), node
         statement._parsed = self._parsed
         return statement
+
+    @property
+    def control(self) -> Control:
+        """What it does to its transaction. "alone": it cannot run in one."""
+        if self.is_about_rows:
+            return ""
+        node = self.node
+        if "TransactionStmt" in node:
+            return _CONTROLS.get(node["TransactionStmt"]["kind"], "")
+        if "DiscardStmt" in node:
+            return "alone" if node["DiscardStmt"]["target"] == "DISCARD_ALL" else ""
+        return "alone" if "is_vacuumcmd" in node.get("VacuumStmt", ()) else ""
 
     @cached_property
     def is_select_into(self) -> bool:

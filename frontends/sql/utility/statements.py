@@ -26,16 +26,13 @@ from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.names import Names, table_of
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.settings.checks import is_true
-from phantomdb.frontends.sql.syntax.parse import Statement, part, text_of
+from phantomdb.frontends.sql.syntax.parse import AFTER_FAILURE, OF_SAVEPOINTS, Statement, part, text_of
 from phantomdb.frontends.sql.utility import prepared
 
 if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
-# Statements that a failed transaction still accepts.
-_ENDINGS = {"TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK", "TRANS_STMT_ROLLBACK_TO"}
-_OF_SAVEPOINTS = {"TRANS_STMT_SAVEPOINT", "TRANS_STMT_RELEASE", "TRANS_STMT_ROLLBACK_TO"}
 _ANALYZE_OPTIONS = {"verbose", "skip_locked", "buffer_usage_limit"}
 _VACUUM_OPTIONS = _ANALYZE_OPTIONS | {
     "analyze",
@@ -58,8 +55,7 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Re
     handler = _HANDLERS.get(kind)
     if handler is None:
         raise FeatureNotSupported(f"{statement.word} is not supported", position=0)
-    is_ending = statement.node.get("TransactionStmt", {}).get("kind") in _ENDINGS
-    if sql.session.transaction_state.is_failed and not is_ending:
+    if sql.session.transaction_state.is_failed and statement.control not in AFTER_FAILURE:
         sql.session.transaction_state.refuse()
     return handler(sql, statement, fields, parameters)
 
@@ -71,10 +67,10 @@ def _transaction(
     sql: BaseSqlSession, statement: Statement, node: pg.TransactionStmt, _parameters: Parameters
 ) -> Result:
     session, name = sql.session, node.get("savepoint_name", "")
-    if not session.in_transaction and node["kind"] in _OF_SAVEPOINTS:
+    if not session.in_transaction and statement.control in OF_SAVEPOINTS:
         raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
-    match node["kind"].removeprefix("TRANS_STMT_"):
-        case "BEGIN" | "START":
+    match statement.control:
+        case "BEGIN":
             if session.in_transaction:
                 sql.notices.append(warning("there is already a transaction in progress", ActiveTransaction.sqlstate))
                 if (
@@ -91,7 +87,7 @@ def _transaction(
             session.savepoint(name)
         case "RELEASE":
             session.release(name)
-        case "ROLLBACK_TO":
+        case "ROLLBACK TO":
             session.rollback_to(name)
             return Result(tag="ROLLBACK")
         case _:
@@ -99,7 +95,7 @@ def _transaction(
                 "two-phase commit: PREPARE TRANSACTION, COMMIT PREPARED and ROLLBACK PREPARED",
                 position=node.get("location"),
             )
-    return Result(tag=node["kind"].removeprefix("TRANS_STMT_"))
+    return Result(tag=statement.control)
 
 
 def _end(sql: BaseSqlSession, word: str, *, is_chained: bool) -> Result:

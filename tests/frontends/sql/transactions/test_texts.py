@@ -45,6 +45,8 @@ def kept(sql: SqlSession) -> list[int]:
         ("BEGIN; INSERT INTO t VALUES (1); COMMIT; INSERT INTO t VALUES (2); INSERT INTO t VALUES (2)", "23505", [1]),
         ("INSERT INTO t VALUES (1); SAVEPOINT a; INSERT INTO t VALUES (2)", "25P01", []),
         ("INSERT INTO t VALUES (1); VACUUM t; INSERT INTO t VALUES (2); SELECT 1 / 0", "22012", [1]),
+        ("INSERT INTO t VALUES (1); DISCARD ALL; INSERT INTO t VALUES (2); SELECT 1 / 0", "22012", [1]),
+        ("INSERT INTO t VALUES (1); DISCARD TEMP; DISCARD PLANS; DISCARD SEQUENCES; SELECT 1 / 0", "22012", []),
     ],
 )
 def test_an_error_undoes_the_statements_of_its_transaction(
