@@ -14,7 +14,7 @@ any other.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any, TypeVar, cast
@@ -164,7 +164,7 @@ class QueryExecutor:
         if result is not None:
             return result
         if self.profiles is None and (dividing := prepared.needed_division(parameters)) and self._may_delegate(rows):
-            return self._to_the_end(dividing, rows, parameters)
+            return self._by_plan(prepared, dividing, rows, parameters)
         try:
             return self.vector(prepared.query, rows, parameters, tag)
         except PhantomError as reason:
@@ -221,11 +221,7 @@ class QueryExecutor:
             row_plan = prepared.row_plan(is_forced=True, is_own=is_own)
         if row_plan is None:
             raise reason
-        if self.profiles is None:
-            return self._to_the_end(row_plan, rows, parameters)
-        result = self._to_the_end(row_plan, rows, parameters, is_profiled=True)
-        self.profiles.append(Profile(prepared.origin, len(result), row_plan.summary, None, (), prepared.query))
-        return result
+        return self._by_plan(prepared, row_plan, rows, parameters)
 
     def _may_delegate(self, rows: RowTransaction) -> bool:
         """Whether a part of a plan can be a query of its own, which reads the rows of the statement's context."""
@@ -241,25 +237,14 @@ class QueryExecutor:
         budget = current_budget()
         if budget is None or not isinstance(reason, OutOfBounds):
             raise reason
-        row_plan = prepared.row_plan(is_forced=True)
+        row_plan = prepared.row_plan(is_forced=True, is_own=self.profiles is not None)
         if row_plan is None:
             raise MemoryBudgetExceeded("the memory of this query cannot be kept within the budget of a request")
         # These zeros stand in the budget for what DuckDB still holds. They take no memory, as nothing touches them.
         # A quarter of the budget is always left, since other requests may have caused the growth.
         grown_bytes = reason.grown_bytes if isinstance(reason, Outgrown) else 0
         _held = bytes(min(grown_bytes, (budget.limit_bytes - budget.used_bytes) * 3 // 4))
-        return self._to_the_end(row_plan, rows, parameters)
-
-    def _to_the_end(
-        self, row_plan: RowPlan, rows: RowTransaction, parameters: Sequence[object], *, is_profiled: bool = False
-    ) -> Sequence[Row]:
-        """Runs a plan of the row executor, however many rows it reads."""
-        require_thread()
-        check = None if self.session.cancellation is None else self.session.cancellation.check
-        result: Sequence[Row] = row_plan.run(
-            rows.transaction.core, parameters, rows, None, check, is_profiled, False, as_they_are
-        )
-        return result
+        return self._by_plan(prepared, row_plan, rows, parameters)
 
     def _by_rows(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object]
@@ -280,13 +265,14 @@ class QueryExecutor:
         elif only == "vector" and not _needs_session(prepared.query):
             return None
         elif row_plan := prepared.variant(parameters, core).row_plan(core, is_forced=only == "row", is_own=is_own):
-            result = self._by_plan(prepared, row_plan, rows, parameters, may_give_up=only is None)
+            with suppress(TooManyRows):
+                result = self._by_plan(prepared, row_plan, rows, parameters, may_give_up=only is None)
         elif only == "row":
             raise FeatureNotSupported("this query is not for the row executor (phantomdb.executor)")
         if result is not None or only is not None or not prepared.is_exact:
             return result
         row_plan = prepared.exact_plan(is_own=is_own, may_delegate=self._may_delegate(rows))
-        return None if row_plan is None else self._by_plan(prepared, row_plan, rows, parameters, may_give_up=False)
+        return None if row_plan is None else self._by_plan(prepared, row_plan, rows, parameters)
 
     def _by_plan(
         self,
@@ -295,23 +281,14 @@ class QueryExecutor:
         rows: RowTransaction,
         parameters: Sequence[object],
         *,
-        may_give_up: bool,
-    ) -> Sequence[Row] | None:
-        """Runs a plan of the row executor. Returns None if it has read too many rows."""
+        may_give_up: bool = False,
+    ) -> Sequence[Row]:
+        """Runs a plan of the row executor, however many rows it reads; if it `may_give_up`, until TooManyRows."""
+        require_thread()
         check = None if self.session.cancellation is None else self.session.cancellation.check
-        try:
-            found: Sequence[Row] = row_plan.run(
-                rows.transaction.core,
-                parameters,
-                rows,
-                None,
-                check,
-                self.profiles is not None,
-                may_give_up,
-                as_they_are,
-            )
-        except TooManyRows:
-            return None
+        found: Sequence[Row] = row_plan.run(
+            rows.transaction.core, parameters, rows, None, check, self.profiles is not None, may_give_up, as_they_are
+        )
         if self.profiles is not None:
             self.profiles.append(Profile(prepared.origin, len(found or ()), row_plan.summary, None, (), prepared.query))
         return found
@@ -336,10 +313,10 @@ class QueryExecutor:
 
     def by_keys(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]:
         """The rows of a query over RowsByKey, from the row executor however many there are."""
-        row_plan = self.prepared.of(query, rows.catalog).row_plan(is_forced=True)
-        if row_plan is None:
+        prepared = self.prepared.of(query, rows.catalog)
+        if (row_plan := prepared.row_plan(is_forced=True, is_own=self.profiles is not None)) is None:
             raise FeatureNotSupported("this query is not for the row executor")
-        return list(self._to_the_end(row_plan, rows, parameters))
+        return list(self._by_plan(prepared, row_plan, rows, parameters))
 
     def vector(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str = "SELECT"

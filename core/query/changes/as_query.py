@@ -31,13 +31,13 @@ def as_query(change: plan.Change) -> plan.Query:
     return plan.Query(node, tuple([column.name for column in columns]), columns)
 
 
-def is_plain(change: plan.Change, *, may_lock: bool = False) -> bool:
-    """Whether the change can run as a program. `may_lock`: the caller takes the locks that its query asks for."""
+def is_plain(change: plan.Change) -> bool:
+    """Whether the change can run as a program."""
     source = change.source
     if isinstance(source, plan.With) and isinstance(source.input, plan.Values):  # only a program knows DEFAULT
         return False
     traits = traits_of(change)
-    if traits & (MODIFIES if may_lock else LOCKS | MODIFIES):
+    if traits & (LOCKS | MODIFIES):
         return False
     if traits & EFFECTS and has_effects_in_query(change):
         return False
