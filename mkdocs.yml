@@ -131,6 +131,11 @@ nav:
       - Design:
           - internals/architecture.md
           - internals/queries.md
+          - internals/executors.md
+          - internals/changes.md
+          - internals/tables.md
+          - internals/routines.md
+          - internals/document-frontend.md
           - internals/kernels.md
           - internals/workers.md
           - internals/consensus.md
