@@ -15,10 +15,10 @@ from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.fast.plans import prepare
+from phantomdb.core.query.fast.statements import Prepared
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.fast.statements import Prepared
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.support.shortcuts import Reason
     from phantomdb.frontends.graphql.planning.compiler import CompiledField
@@ -68,7 +68,7 @@ def _prepared(session: Session, field: CompiledField, catalog: Catalog, rows_max
     """The statement lasts as long as its query, whose plan the session makes and renews."""
     queries = session.executor.prepared
     query = queries.of(field.query, catalog)
-    if (prepared := query.statement) is None or not prepared.is_for(catalog):
+    if not isinstance(prepared := query.statement, Prepared) or not prepared.is_for(catalog):
         require_thread()
         prepared = prepare(field.query, queries, catalog, "SELECT", field.tables, is_typed=True)
         assert prepared is not None

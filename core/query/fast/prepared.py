@@ -50,7 +50,6 @@ if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.query.changes.programs import ChangeProgram
     from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.fast.statements import Prepared
     from phantomdb.core.query.fragments.asking import DistributedQuery
     from phantomdb.core.query.planning.confinement import Confinement
     from phantomdb.core.query.planning.statistics import PlannerStatistics
@@ -136,7 +135,7 @@ class PreparedQuery(PreparedRun):
         self._limits = self._deciding = ()
         self._values: Values = ()  # for which this is a variant
         self._variants: dict[Values, PreparedQuery] = {}  # a variant may have variants, and keeps them here, too
-        self.statement: Prepared | None = None  # that runs it, for a frontend that keeps only plans
+        self.statement: object = None  # the Prepared that runs it, for a frontend that keeps only plans
         self._steps: dict[int, float] = {}  # by which the limit of a table may be extended
 
     def confine(self) -> None:
