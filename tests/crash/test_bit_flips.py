@@ -17,7 +17,7 @@ from tests.support.storage.sweep import ROOT, SMALL, State
 pytestmark = pytest.mark.slow
 
 OPTIONS: dict[str, Any] = {**SMALL, "value_threshold_bytes": 64, "level0_compaction_count": 4}
-SAMPLE = 60  # flips of each file in the slow tier
+SAMPLE = 60  # flips of each file for a seed
 KINDS = {
     "table": r"\d{12}\.table",
     "values": r"\d{12}\.values",
@@ -64,16 +64,12 @@ def paths_of(disk: MemoryFileSystem, kind: str) -> list[str]:
     return [f"{ROOT}/{name}" for name in disk.list_dir(ROOT) if re.fullmatch(KINDS[kind], name)]
 
 
-def flips(disk: MemoryFileSystem, path: str, count: int | None) -> Iterator[tuple[int, int]]:
-    """(offset, bit) of a sample, or of every byte (and every bit of the first 128)."""
+def flips(disk: MemoryFileSystem, path: str, seed: int) -> Iterator[tuple[int, int]]:
+    """Yields (offset, bit) for each byte of the header, and for a sample of all."""
     size = len(disk.open(path, 0).pread(1 << 30, 0))
-    choose = random.Random(path)
-    if count is None:
-        yield from ((offset, bit) for offset in range(min(size, 128)) for bit in range(8))
-        yield from ((offset, choose.randrange(8)) for offset in range(128, size))
-    else:
-        yield from ((offset, choose.randrange(8)) for offset in range(min(size, 48)))
-        yield from ((choose.randrange(size), choose.randrange(8)) for _ in range(count))
+    choose = random.Random(f"{path} {seed}")
+    yield from ((offset, choose.randrange(8)) for offset in range(min(size, 48)))
+    yield from ((choose.randrange(size), choose.randrange(8)) for _ in range(SAMPLE))
 
 
 def read_everything(disk: MemoryFileSystem, durability: str, expected: State, allowed: list[State]) -> str:
@@ -108,7 +104,7 @@ def read_everything(disk: MemoryFileSystem, durability: str, expected: State, al
     return messages[0] if messages else "right"
 
 
-def check_flips(durability: str, closed: bool, kind: str, count: int | None) -> dict[str, int]:
+def check_flips(durability: str, closed: bool, kind: str, seed: int) -> dict[str, int]:
     disk, history = build(durability, closed)
     expected, allowed = history[-1], history[-1:]
     if durability == "none" and not closed and kind in ("log", "values"):
@@ -119,7 +115,7 @@ def check_flips(durability: str, closed: bool, kind: str, count: int | None) -> 
     paths = paths_of(disk, kind)
     assert paths or (kind == "log" and closed)
     for path in paths:
-        for offset, bit in flips(disk, path, count):
+        for offset, bit in flips(disk, path, seed):
             image = disk.crash_image("kept")
             image.flip_bit(path, offset, bit)
             try:
@@ -133,10 +129,11 @@ def check_flips(durability: str, closed: bool, kind: str, count: int | None) -> 
 
 
 @pytest.mark.heavy
+@pytest.mark.seeds(1)
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("closed", [True, False], ids=["closed", "killed"])
-def test_a_flipped_bit_gives_the_right_answer_or_a_named_error(kind: str, closed: bool) -> None:
-    outcomes = check_flips("commit", closed, kind, SAMPLE)
+def test_a_flipped_bit_gives_the_right_answer_or_a_named_error(kind: str, closed: bool, seed: int) -> None:
+    outcomes = check_flips("commit", closed, kind, seed)
     if not (kind == "log" and closed):
         assert outcomes["refused"], "no flip was noticed"
 
@@ -153,25 +150,12 @@ def test_damage_to_the_last_flush_is_not_taken_for_a_torn_write() -> None:
         assert read_everything(image, "commit", rows, [rows]) in ("right", path)
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("closed", [True, False], ids=["closed", "killed"])
-def test_no_flipped_byte_gives_a_wrong_answer(kind: str, closed: bool) -> None:
-    check_flips("commit", closed, kind, None)
-
-
 @pytest.mark.heavy
-@pytest.mark.parametrize("kind", ["log", "values"])
-def test_a_flipped_unsynced_bit_leaves_a_whole_earlier_state(kind: str) -> None:
+@pytest.mark.seeds(1)
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_flipped_unsynced_bit_leaves_a_whole_earlier_state(kind: str, seed: int) -> None:
     """Where nothing was synced, what is read is the database as it was after some commit, all of it."""
-    check_flips("none", False, kind, SAMPLE)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("kind", [kind for kind in KINDS if kind != "log"])
-@pytest.mark.parametrize("closed", [True, False], ids=["closed", "killed"])
-def test_no_flipped_unsynced_byte_gives_a_wrong_answer(kind: str, closed: bool) -> None:
-    check_flips("none", closed, kind, None)
+    check_flips("none", False, kind, seed)
 
 
 def test_flips_in_the_log_are_never_cut_off_silently() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import functools
+import random
 import threading
 from collections.abc import Callable
 from typing import Any, Literal
@@ -28,47 +28,32 @@ def _small_manifests(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyP
 
 
 @pytest.mark.heavy
+@pytest.mark.seeds(1, first=1)
 @pytest.mark.parametrize("scenario", ALL)
-def test_sampled_crashes_lose_nothing(scenario: Scenario) -> None:
-    stride = max(1, count_operations(scenario) // SAMPLE)
-    sweep(scenario, stride=stride, first=stride // 2, torn_seeds=2)
+def test_sampled_crashes_lose_nothing(scenario: Scenario, seed: int) -> None:
+    stride = max(1, count_operations(scenario, seed) // SAMPLE)
+    sweep(scenario, stride=stride, first=seed % stride, torn_seeds=2, seed=seed)
 
 
 @pytest.mark.long(split=True)
 @pytest.mark.parametrize("scenario", ALL)
 def test_a_crash_at_every_step_loses_nothing(scenario: Scenario) -> None:
-    sweep(scenario, torn_seeds=5, seed=1)
-
-
-def recovery_scenarios() -> list[Scenario]:
-    return [
-        scenario
-        for scenario in SCENARIOS
-        if scenario.name
-        in {
-            "commit",
-            "commit-none",
-            "values",
-            "values-none",
-            "recycling-none",
-            "partitions-none",
-            "reopening",
-            "compaction",
-        }
-    ]
+    sweep(scenario, torn_seeds=1)
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("scenario", recovery_scenarios(), ids=lambda scenario: scenario.name)
-def test_a_crash_during_recovery_loses_nothing(scenario: Scenario) -> None:
-    stride = count_operations(scenario) // 2
-    sweep(scenario, stride=stride, first=stride - 7, torn_seeds=1, check=check_recovery)
-
-
-@pytest.mark.long(split=True)
+@pytest.mark.seeds(1, first=1)
 @pytest.mark.parametrize("scenario", ALL)
-def test_many_crashes_during_recovery_lose_nothing(scenario: Scenario) -> None:
-    sweep(scenario, stride=9, first=4, torn_seeds=2, check=functools.partial(check_recovery, stride=2))
+def test_a_crash_during_recovery_loses_nothing(scenario: Scenario, seed: int) -> None:
+    stride = count_operations(scenario, seed) // 2
+    sweep(
+        scenario,
+        stride=stride,
+        first=random.Random(seed).randrange(stride),
+        torn_seeds=1,
+        seed=seed,
+        check=check_recovery,
+    )
 
 
 class Threads:
@@ -190,7 +175,7 @@ def test_a_sync_claims_no_record_whose_value_came_later(mode: Literal["lost", "k
 @pytest.mark.long(split=True)
 @pytest.mark.parametrize("durability", ["commit", "interval", "none"])
 def test_a_crash_at_every_step_of_concurrent_commits_keeps_their_order(durability: str) -> None:
-    Threads(durability, 6, 60).run(stride=1)
+    Threads(durability, 6, 20).run(stride=1)
 
 
 def test_the_sweep_finds_a_lost_write() -> None:

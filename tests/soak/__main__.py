@@ -46,12 +46,22 @@ def stamp(seconds: float) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds))
 
 
+def processor_s(output: str) -> int:
+    """Sums the last four figures of a log, which are those of the shell's `times`."""
+    times = re.findall(r"(\d+)m([\d.]+)s", output[-200:])[-4:]
+    return math.ceil(sum(60 * int(minutes) + float(seconds) for minutes, seconds in times))
+
+
 async def succeeds(command: str, log: Path, limit_s: float) -> bool:
     """Runs a shell command, and ends all that it leaves running. The log begins with the command, to repeat it."""
     with log.open("w") as output:
         print(command, file=output, flush=True)
         process = await asyncio.create_subprocess_shell(
-            command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
+            f"trap times EXIT; {command}",
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
         )
         try:
             return await asyncio.wait_for(process.wait(), limit_s) == 0
@@ -133,7 +143,8 @@ class Soak:
             print(command, output[-8000:], sep="\n")
         if not self.is_rotation:
             place = "soak" if variant.target or name == "seeds" or BEYOND_CI in output else "ci"
-            record.update(RECORD, unit, record.Pass(stamp(time.time()), seconds, digest, place) if has_passed else None)
+            outcome = record.Pass(stamp(time.time()), seconds, processor_s(output), digest, place)
+            record.update(RECORD, unit, outcome if has_passed else None)
 
 
 def main() -> int:
@@ -160,8 +171,10 @@ def main() -> int:
         if log_of(unit).exists():
             print(f"last failed: {unit}, see {log_of(unit)}")
     oldest = min((one.time for one in passes.values()), default="none")
-    minutes = sum(one.seconds for one in passes.values()) // 60
-    print(f"{len(passes)} of {len(soak.files)} units have a pass on record: {minutes} minutes, oldest {oldest}")
+    minutes = sum(one.processor_s for one in passes.values()) // 60
+    print(
+        f"{len(passes)} of {len(soak.files)} units have a pass on record: {minutes} processor minutes, oldest {oldest}"
+    )
     print(f"units: {len(soak.outcomes) - failures} passed, {failures} failed, {len(queue)} skipped")
     return bool(failures)
 

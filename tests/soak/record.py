@@ -14,13 +14,14 @@ COMMITS_PER_STEP = 20  # so that the fix of a failure usually meets the same tes
 class Pass(NamedTuple):
     time: str  # ISO 8601, in UTC
     seconds: int
+    processor_s: int  # of the unit's process, and of all that it has waited for
     digest: str  # of the unit's files: a changed test is not known to pass
     place: str  # "ci" if CI has all that it needs, else "soak"
 
 
 def load(path: Path) -> dict[str, Pass]:
     rows = (line.split("\t") for line in path.read_text("utf-8").splitlines())
-    return {unit: Pass(time, int(seconds), digest, place) for unit, time, seconds, digest, place in rows}
+    return {unit: Pass(time, int(seconds), int(used), *rest) for unit, time, seconds, used, *rest in rows}
 
 
 def update(path: Path, unit: str, outcome: Pass | None) -> None:

@@ -65,7 +65,7 @@ def test_the_soak_goes_on_and_resumes_and_ci_draws_only_on_what_has_passed() -> 
 
 
 def test_the_slices_hold_each_unit_that_fits_once() -> None:
-    passes = {str(seconds): record.Pass("", seconds, "", "ci") for seconds in range(1, 100)}
+    passes = {str(seconds): record.Pass("", seconds, 0, "", "ci") for seconds in range(1, 100)}
     slices = [[*map(int, units)] for units in record.slices(passes, 60, 2)]
     assert sorted(seconds for units in slices for seconds in units) == [*range(1, 61)]
     assert all(100 < sum(units) < 130 for units in slices)

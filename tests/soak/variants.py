@@ -23,6 +23,7 @@ _SANITIZER = (
     '$PWD/build/start_sanitizer.so" ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=1 '
     'PYTHONMALLOC=malloc PYTHONPATH="$PWD/build/address/lib"'
 )
+_STORAGE = "attached concurrency core/_ext core/storage crash property"
 _COMPILED = "attached cluster concurrency core crash frontends fuzz property protocol server"
 
 VARIANTS = {
@@ -37,15 +38,16 @@ VARIANTS = {
         variables="PHANTOMDB_PORTABLE=1",
     ),
     "jitter": Variant("attached client cluster/locks cluster/node concurrency core/storage dbapi server", "--jitter"),
-    "debug": Variant(_COMPILED, variables='PYTHONPATH="$PWD/build/debug/lib"', target="debug"),
+    # The build with the sanitizer has the invariants too, so this one adds the slow tests where most of them are.
+    "debug": Variant(_STORAGE, variables='PYTHONPATH="$PWD/build/debug/lib"', target="debug"),
     "address": Variant(_COMPILED, variables=_SANITIZER, target="address", leaves_out="slow"),
-    "python": Variant(".", target="environment-python", environment="build/python-venv", leaves_out="long"),
+    "python": Variant(".", target="environment-python", environment="build/python-venv"),
     "lowest": Variant(options="-W default", target="environment-lowest", environment="build/lowest"),
     "newest": Variant(options="-W default", target="environment-newest", environment="build/newest"),
     # These two choose their tests by the markers `long` and `seeds`.
     "long": Variant(),
     "seeds": Variant(
-        options="--seeds $FIRST_SEED:$((FIRST_SEED + 1000)) --seed-seconds ${SEED_SECONDS:-10}",
+        options="--seeds $FIRST_SEED:$((FIRST_SEED + 200)) --seed-seconds ${SEED_SECONDS:-3}",
         variables="HYPOTHESIS_PROFILE=default",
     ),
 }

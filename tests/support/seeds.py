@@ -13,6 +13,7 @@ from collections.abc import Generator, Sequence
 import pytest
 
 _spent_s: defaultdict[str, float] = defaultdict(float)  # by test function
+_begun: set[tuple[str, int]] = set()  # test functions with their seeds
 
 
 def seed_range(text: str) -> range:
@@ -23,7 +24,7 @@ def seed_range(text: str) -> range:
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--seeds", type=seed_range, metavar="FIRST[:STOP]", help="these seeds in place of the fixed ones")
     parser.addoption(
-        "--seed-seconds", type=float, metavar="N", help="skip a test's other seeds once it has run so long"
+        "--seed-seconds", type=float, metavar="N", help="begin no other seed of a test that has run so long"
     )
 
 
@@ -45,7 +46,10 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     if budget_s is None or not item.get_closest_marker("seeds"):
         return (yield)
     function, start = item.nodeid.partition("[")[0], time.monotonic()
-    if _spent_s[function] > budget_s:
+    seed = item.callspec.params["seed"]
+    if _spent_s[function] <= budget_s:
+        _begun.add((function, seed))
+    elif (function, seed) not in _begun:  # a seed runs with all the test's other arguments
         item.add_marker(pytest.mark.skip(reason="the budget of its seeds is spent"))
     try:
         return (yield)
