@@ -64,6 +64,13 @@ def test_the_soak_goes_on_and_resumes_and_ci_draws_only_on_what_has_passed() -> 
     assert "long:tests/test_b.py" not in record.load(Path("tests/soak/passed.tsv"))
 
 
+@pytest.mark.heavy
+def test_a_pass_has_the_processor_time_of_the_programs_that_a_test_ran() -> None:
+    write("a", "long", body="os.system('ulimit -t 3; while :; do :; done')")
+    assert soak("") == ["ok a"]
+    assert record.load(Path("tests/soak/passed.tsv"))["long:tests/test_a.py"].processor_s >= 3
+
+
 def test_the_slices_hold_each_unit_that_fits_once() -> None:
     passes = {str(seconds): record.Pass("", seconds, 0, "", "ci") for seconds in range(1, 100)}
     slices = [[*map(int, units)] for units in record.slices(passes, 60, 2)]
@@ -97,3 +104,9 @@ def test_seeds_are_fixed_unless_a_budget_is_given() -> None:
     write("a", "seeds(2, first=5, failed=[77])", arguments="seed")
     for options, seeds in {"--tier fast": "5", "--tier slow": "6 77", "--seeds 40:50 --seed-seconds 0": "40"}.items():
         assert re.findall(r"\[(\d+)\] PASSED", run(f"pytest -v {options}")) == seeds.split()
+
+
+@pytest.mark.heavy
+def test_a_seed_that_has_begun_runs_with_all_other_arguments() -> None:
+    write("a", "seeds(1)", "parametrize('case', 'xy')", arguments="case, seed")
+    assert re.findall(r"\[(\S+)\] PASSED", run("pytest -v --seeds 40:50 --seed-seconds 0")) == ["40-x", "40-y"]
