@@ -440,7 +440,8 @@ class CatalogCache:
         if allowed == store.format == FORMAT_VERSION:
             return
         for item in filter(None, map(catalog.objects.get, catalog.objects.differences(before.objects))):
-            newer = newer_part(data := encoded(item))
+            newer = newer_part(encoded(_with_new_columns_only(item, before.objects.get(item.id))))
+            data = encoded(item)
             is_older = newer is None or newer[0] <= FORMAT_OF_TYPES
             if is_older and b"plan." in data and (b"form" in data or b"Enumeration" in data):  # few, so it loads late
                 from phantomdb.core.catalog.dependencies import parts
@@ -488,6 +489,14 @@ def _require_independent(transaction: KeyTransaction, own: Catalog, stored: Cata
     assert isinstance(start, Catalog)
     if stored.version != start.version and not are_independent(start, own, stored, is_late=is_late):
         raise RetryableConflict("a related definition has changed since the snapshot; run the transaction again")
+
+
+def _with_new_columns_only(item: CatalogObject, old: CatalogObject | None) -> CatalogObject:
+    """A changed table without the columns that it already had, whose format has been checked before."""
+    if not (isinstance(item, Table) and isinstance(old, Table)):
+        return item
+    known = set(map(id, old.columns))
+    return replace(item, columns=tuple([column for column in item.columns if id(column) not in known]))
 
 
 def _has_twin(function: Function, catalog: Catalog) -> bool:

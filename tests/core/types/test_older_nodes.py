@@ -28,6 +28,7 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
     [
         "ALTER TABLE day ADD price money",
         "ALTER TABLE day ADD path jsonpath[]",
+        "ALTER TABLE day ALTER at TYPE interval day to hour",
         "ALTER TABLE day ADD length interval day to hour",
         "ALTER TABLE day ADD CHECK (m > 'sad')",
         "CREATE VIEW v AS SELECT ip FROM day ORDER BY ip",
