@@ -343,6 +343,7 @@ NAMES: dict[str, set[str]] = {
         "round",
         "sign",
         "sqrt",
+        "sum by count",
         "trunc",
         "|/",
         "||/",

@@ -312,6 +312,16 @@ for _types, _result_type, _duckdb in (
             _summary,
             operation=Operation(_symbol),
         )
+scalar(
+    "sum by count",
+    (DOUBLE, DOUBLE),
+    DOUBLE,
+    lambda total, count: total / count if count else None,
+    "({0} / nullif({1}, 0))",
+    "the average, which unlike a quotient may be rounded to zero",
+    is_internal=True,
+    shown_as="({0} / {1})",
+)
 
 
 def float_arithmetic(steps: str, operands: Sequence[float]) -> float:

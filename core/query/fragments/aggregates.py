@@ -79,7 +79,8 @@ class _Parts:
         if call.operation is Operation.AVERAGE and call.type in (NUMERIC, DOUBLE, INTERVAL):
             count = self._combined(replace(call, type=BIGINT, name="count"), "sum")
             divisor = _as(NUMERIC if call.type == NUMERIC else DOUBLE, count)
-            return plan.Call(call.type, "/", (_as(call.type, self._sum(call)), divisor))
+            name = "sum by count" if call.type == DOUBLE else "/"
+            return plan.Call(call.type, name, (_as(call.type, self._sum(call)), divisor))
         if call.operation is Operation.SUM and call.type.kind is Kind.FLOAT:
             return _as(call.type, self._sum(call))
         if call.operation in _OF_THEMSELVES or call.overload.is_decomposable:

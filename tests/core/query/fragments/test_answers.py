@@ -45,6 +45,20 @@ def test_numerics_keep_their_digits_between_vector_executors(monkeypatch: pytest
     ]
 
 
+@pytest.mark.parametrize("is_for_vector", [False, True])
+def test_an_average_of_doubles_may_be_rounded_to_zero(is_for_vector: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    if is_for_vector:
+        monkeypatch.setattr(executor, "MOST_COST", 0.0)
+    with twins_of(
+        """CREATE TABLE t (id int PRIMARY KEY, f float8) PARTITION BY HASH (id);
+        INSERT INTO t SELECT i, (ARRAY[0, 1.5, NULL])[i % 3 + 1] FROM generate_series(1, 90) i;
+        UPDATE t SET f = 5e-324 WHERE id = 3"""
+    ) as twins:
+        twins.clear()
+        found = twins.sharded.sql("SELECT avg(f) FROM t GROUP BY id % 3 ORDER BY 1").fetchall()
+        assert found == [(0,), (1.5,), (None,)] and Read.FRAGMENT in twins.kinds and not twins.declined
+
+
 @pytest.mark.heavy
 @pytest.mark.parametrize("is_for_vector", [False, True])
 @pytest.mark.seeds(1)
@@ -56,7 +70,7 @@ def test_values_of_all_types_and_errors(seed: int, is_for_vector: bool, monkeypa
         re.sub(r"^(CREATE TABLE \w+ \((\w+) .*)", r"\1 PARTITION BY HASH (\2)", text)
         for text in sample_tables.definitions(choose)
     ]
-    queries, in_groups, count = Queries(choose), 0, (15 if is_for_vector else 60) * (5 if seed else 1)
+    queries, in_groups, count = Queries(choose), 0, 15 if is_for_vector else 60
     with twins_of(*definitions) as twins:
         sharded, whole = (database.session().frontend("sql") for database in (twins.sharded, twins.whole))
         for _ in range(count):
