@@ -40,7 +40,7 @@ NEEDS = {
     "postgresql": Need("/usr/lib/postgresql/*/bin/initdb|initdb psql", "postgresql"),
     "redis-cli": Need("redis-cli", "redis-tools"),
     "sqlite3": Need("sqlite3", "sqlite3"),
-    "clang": Need("clang", "clang", is_in_ci=False),
+    "clang": Need("clang /usr/lib*/clang/*/lib/*/libclang_rt.asan*", "clang libclang-rt-dev", is_in_ci=False),
     "dictionary": Need("/usr/share/dictd/gcide.dict.dz", "dict-gcide", is_in_ci=False),
     "etcd": Need(
         "etcd go /usr/share/gocode/src/go.etcd.io", "etcd-server golang-go golang-etcd-server-dev", is_in_ci=False

@@ -62,6 +62,7 @@ def test_a_time_that_was_cut_when_it_was_stored_is_found_by_the_whole_one(db: ph
         assert db.collection("post").count_documents({name: {"$lt": EXACT}}) == 0
 
 
+@pytest.mark.own_store("it has groups")
 def test_a_time_is_found_in_a_table_that_is_sharded_by_it() -> None:
     with twins_of("CREATE TABLE post (at timestamptz PRIMARY KEY) PARTITION BY HASH (at)") as twins:
         twins.sql(f"INSERT INTO post SELECT timestamptz '{TIMES[1]}' + n * interval '1 s' FROM generate_series(0, 9) n")

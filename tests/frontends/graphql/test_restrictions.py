@@ -17,6 +17,8 @@ from phantomdb.frontends.graphql.frontend import GraphqlResult
 from phantomdb.frontends.graphql.limits import Limits
 from tests.support.server.served import served
 
+pytestmark = pytest.mark.one_worker("fields in Python and limits belong to a process")
+
 ROLES = "member", "staff", "boss", "aloof", "reader", "writer", "admin"
 NOT_STORED, INVALID = "PERSISTED_QUERY_NOT_FOUND", "GRAPHQL_VALIDATION_FAILED"
 

@@ -141,6 +141,7 @@ def test_a_replaced_function_and_a_renamed_label_leave_alone_what_does_not_use_t
     assert "t" not in {getattr(item, "name", "") for calls in searches for item, *_ in calls}
 
 
+@pytest.mark.one_worker("each loads the catalog for itself")
 def test_a_catalog_that_is_loaded_again_decodes_only_what_has_changed(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
