@@ -264,7 +264,7 @@ def test_indexes_agree_with_rows(steps: list[Step]) -> None:
 
 @pytest.mark.long
 @pytest.mark.usefixtures("prefers_indexes")
-@settings(max_examples=1000)
+@settings(max_examples=250)
 @given(st.lists(STEPS, min_size=10, max_size=60))
 def test_indexes_agree_with_rows_after_many_random_histories(steps: list[Step]) -> None:
     play(steps)

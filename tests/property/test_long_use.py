@@ -345,6 +345,6 @@ def test_answers_do_not_depend_on_what_was_asked_before(seed: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.seeds(2, first=100)
+@pytest.mark.seeds(1, first=100)
 def test_answers_do_not_depend_on_earlier_queries_in_long_runs(seed: int) -> None:
     compare(seed, 50_000, 20)

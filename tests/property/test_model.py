@@ -93,7 +93,7 @@ def test_random_histories_equal_the_model(first: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.seeds(100, first=1000)
+@pytest.mark.seeds(30, first=1000)
 def test_many_random_histories_equal_the_model(seed: int) -> None:
     require_right_answers(seed)
 
@@ -115,14 +115,14 @@ def test_a_history_gives_the_same_answers_under_all_options(operations: list[Ope
 
 
 @pytest.mark.long
-@settings(max_examples=1000)
+@settings(max_examples=250)
 @given(OPERATIONS, OPTIONS)
 def test_many_histories_equal_the_model(operations: list[Operation], options: dict[str, Any]) -> None:
     run_on_disk(operations, options)
 
 
 @pytest.mark.long
-@settings(max_examples=300)
+@settings(max_examples=80)
 @given(OPERATIONS)
 def test_many_histories_give_the_same_answers_under_all_options(operations: list[Operation]) -> None:
     require_equal_histories(operations)

@@ -25,11 +25,11 @@ def units_of(item: pytest.Item) -> Iterator[str]:
     file, marker = PurePath(item.nodeid.partition("::")[0]), item.get_closest_marker
     if marker("lint"):
         return
-    if marker("seeds") or getattr(item.obj, "is_hypothesis_test", False):
-        yield f"seeds:{file}"
     if long := marker("long"):
         yield f"long:{item.nodeid if long.kwargs.get('split') else file}"
         return
+    if marker("seeds") or getattr(item.obj, "is_hypothesis_test", False):
+        yield f"seeds:{file}"
     named = {name for one in item.iter_markers("variants") for name in one.args}
     if unknown := named - VARIANTS.keys():
         raise pytest.UsageError(f"{file} names {unknown}, but the variants are {', '.join(VARIANTS)}")

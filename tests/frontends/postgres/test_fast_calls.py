@@ -240,6 +240,7 @@ def test_a_query_moves_to_a_thread_once_its_values_are_long(
 
 
 @pytest.mark.usefixtures("shortcuts")
+@pytest.mark.own_store("a trigger runs inline only where the locks are")
 def test_a_trigger_that_meets_a_long_value_changes_its_row_once_in_a_thread(wire: Wire, admission: Admission) -> None:
     wire.ask(
         query("""SET app.v = ''; CREATE FUNCTION add() RETURNS trigger LANGUAGE plpgsql

@@ -104,6 +104,7 @@ def test_each_form_compares_a_value_in_its_own_type(
             twins.whole.sql(f"CREATE OR REPLACE VIEW asked AS {text}")
 
 
+@pytest.mark.own_store("it has groups")
 def test_an_index_finds_each_reading_of_a_text(twins: Twins) -> None:
     twins.sql("SET phantomdb.executor = auto")
     assert "1 equal" in str(twins.whole.sql("EXPLAIN SELECT _id FROM indexed WHERE v = ?", ["7"]).fetchall())

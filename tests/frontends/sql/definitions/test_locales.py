@@ -105,6 +105,7 @@ def test_indexes_serve_the_order_and_patterns(shop: ProgramSession) -> None:
         ("LOCALE 'de_DE.utf8'", 5, "ä", True),
     ],
 )
+@pytest.mark.own_store("it sets and reads its format")
 def test_a_locale_is_obeyed_or_gives_a_warning(options: str, allowed_format: int, last: str, warns: bool) -> None:
     with phantomdb.open(":memory:") as db:
         db.store.allowed_format = lambda: allowed_format

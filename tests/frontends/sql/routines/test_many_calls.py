@@ -124,6 +124,7 @@ def test_a_stable_function_does_not_see_the_writes_of_its_statement(db: phantomd
     assert values(db, "SELECT f(CASE WHEN i > 5 THEN logged(i) ELSE i END) FROM n") == ["0"] * 12
 
 
+@pytest.mark.one_worker("it has a Python function")
 def test_a_volatile_function_that_nothing_encloses_sees_each_commit(db: phantomdb.Database) -> None:
     def commit_one(i: int) -> int:
         db.sql("INSERT INTO log VALUES (?)", [i])

@@ -63,6 +63,7 @@ def test_other_changes_are_refused(session, text):
         session.sql(text)
 
 
+@pytest.mark.one_worker("it has a Python function")
 def test_a_python_function_may_not_change_temporary_rows(db, session):
     db.create_function("clear", lambda: session.sql("DELETE FROM scratch").row_count)
     with pytest.raises(QueryError, match="not change"):
