@@ -151,4 +151,13 @@ scalar("/", (MONEY, MONEY), DOUBLE, lambda a, b: float(_ratio(a, b) or 0), None,
 scalar("cashlarger", (MONEY, MONEY), MONEY, max, None, "the larger amount")
 scalar("cashsmaller", (MONEY, MONEY), MONEY, min, None, "the smaller amount")
 scalar("cash_words", (MONEY,), TEXT, _words, None, "the amount in English words")
-aggregate("sum", (MONEY,), MONEY, lambda: Fold(_sum), "CAST(sum({distinct}{0}){tail} AS DECIMAL(19,2))", "sum")
+_TOTAL = "sum({distinct}{0}){tail}"
+aggregate(
+    "sum",
+    (MONEY,),
+    MONEY,
+    lambda: Fold(_sum),
+    f"CASE WHEN {_TOTAL} < {_LEAST} OR {_TOTAL} >= {_LIMIT} "
+    f"THEN error('phantomdb[numeric_value_out_of_range] money out of range') ELSE CAST({_TOTAL} AS DECIMAL(19,2)) END",
+    "sum",
+)

@@ -176,7 +176,7 @@ def test_both_executors_agree_on_a_sample_of_each_function(executors: Executors,
     _require_agreement(executors, chosen, seed=0, count=4)
 
 
-@pytest.mark.long
+@pytest.mark.long(split=True)
 @pytest.mark.seeds(4 * PARTS)
 def test_both_executors_agree_on_all_types_of_each_function(executors: Executors, seed: int) -> None:
     everything = [signature for choices in SIGNATURES.values() for signature in choices]

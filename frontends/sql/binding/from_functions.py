@@ -156,8 +156,7 @@ def table_function(
     if name == "unnest" and len(arguments) > 1:
         if any(argument.type.kind is not Kind.ARRAY for argument in arguments):
             raise UndefinedFunction("unnest takes arrays", position=position)
-        types = [argument.type.element for argument in arguments]
-        columns = [builder.column(type_, name) for type_ in types if type_ is not None]
+        columns = [builder.column(argument.type.innermost, name) for argument in arguments]
     else:
         name = json_calls.meant(builder, name, arguments)
         call = builder.call(name, arguments, position)

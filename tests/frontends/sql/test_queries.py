@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+import phantomdb
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.query.planning.optimizer import pruning, pushdown
 from phantomdb.core.query.rows import executor
@@ -161,3 +162,13 @@ def test_planning_work_stays_bounded_in_deep_nesting(
     assert sql.execute(f"SELECT {value}").fetchall() == [(43,)]
     assert len(sql.execute(f"SELECT * FROM {table} t").fetchall()) == 3
     assert max(counts.values()) < 1000, counts
+
+
+@pytest.mark.parametrize("chosen", ["row", "vector"])
+def test_several_arrays_of_two_dimensions_are_unnested_to_their_elements(chosen: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE t (a text[][], b int[][]); INSERT INTO t VALUES ('{{a,b},{c,NULL}}', '{{1},{2}}')")
+        db.sql(f"SET phantomdb.executor = {chosen}")
+        result = db.sql("SELECT x, y FROM t, unnest(a, b) WITH ORDINALITY f (x, y, n) ORDER BY n")
+        assert result.fetchall() == [("a", 1), ("b", 2), ("c", None), (None, None)]
+        assert [type_.name for type_ in result.types] == ["text", "int4"]
