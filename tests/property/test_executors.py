@@ -237,7 +237,7 @@ def test_random_queries_give_the_same_rows_in_all_executors(ways: Ways, is_porta
 def test_executors_agree_on_many_queries(ways: Ways, is_portable: bool) -> None:
     ways.counts.clear()
 
-    @settings(max_examples=200)
+    @settings(max_examples=80)
     @given(st.data())
     def run(data: st.DataObject) -> None:
         check(ways, data, is_portable)

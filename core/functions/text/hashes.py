@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from mmh3 import mmh3_x64_128_uintdigest
+from mmh3 import hash128
 
 from phantomdb.core._ext.values.lookup3 import seeded_hash
 from phantomdb.core.errors.statements import InvalidParameterValue
@@ -54,7 +54,7 @@ def _lot(row_key: bytes, seed: float | None) -> float:
     """Stands in for random() in TABLESAMPLE ... REPEATABLE."""
     if seed is None:
         raise InvalidParameterValue("TABLESAMPLE REPEATABLE parameter cannot be null")
-    return (mmh3_x64_128_uintdigest(struct.pack("<d", seed + 0.0) + row_key) >> 75) / (1 << 53)
+    return (hash128(struct.pack("<d", seed + 0.0) + row_key, signed=False) >> 75) / (1 << 53)
 
 
 scalar(

@@ -133,7 +133,9 @@ class Maker:
                 self.value(source, type_, depth),
             )
         if choice == 1:
-            name = self.pick(["coalesce", "nullif"] + (["greatest", "least"] if type_.family in _ORDERED else []))
+            # DuckDB's own greatest() and least() compare intervals field by field.
+            has_extremes = type_.family in _ORDERED and not (self.is_portable and type_.family == "interval")
+            name = self.pick(["coalesce", "nullif"] + (["greatest", "least"] if has_extremes else []))
             return form(name + "({}, {})", self.value(source, type_, depth), self.value(source, type_, depth))
         match type_.family:
             case "int":
