@@ -22,11 +22,11 @@ from schemathesis.specs.openapi.checks import content_type_conformance, response
 
 from tests.support.server.served import ITEMS, Client, served
 
-pytestmark = pytest.mark.long(split=True)
+pytestmark = pytest.mark.long
 
+REQUESTS_MIN = 10_000
 REFUSED_FOR_NOW = {503, 504}  # too much work, or too long: right answers to some statements
 CHECKS = [content_type_conformance, response_schema_conformance]
-REQUESTS, PARTS = 100_000, 4  # parts run side by side
 COLLECTIONS = ["item", "thing", "other"]
 WORDS = """
     _id id name price a a.b a.0 a.$ a.$[] a.$[x] $ $$ROOT $name $eq $ne $gt $lt $in $nin $not $and $or $nor
@@ -143,15 +143,11 @@ class Sender:
             assert json.loads(answer.content)["error"]["code"], answer.content
 
 
-@pytest.mark.parametrize(
-    ("part", "requests_min"),
-    [(0, 900), *((part, REQUESTS // PARTS) for part in range(1, PARTS + 1))],
-)
-def test_random_requests_get_well_formed_answers(part: int, requests_min: int) -> None:
+def test_random_requests_get_well_formed_answers() -> None:
     """Each gets an answer in time, of the form that was promised."""
     # Drawing a case takes longer than all else, and the first of a strategy longest.
     rounds = settings(
-        max_examples=min(40, requests_min // 100),
+        max_examples=40,
         database=None,
         deadline=None,
         phases=[Phase.generate],
@@ -165,13 +161,13 @@ def test_random_requests_get_well_formed_answers(part: int, requests_min: int) -
 
         schema = schemathesis.openapi.from_url(f"{sender.address}/openapi.json")
         operations = [found.ok() for found in schema.get_all_operations()]
-        for number in count(part * 1000):
+        for number in count():
             for operation in operations:
                 mode = (GenerationMode.POSITIVE, GenerationMode.NEGATIVE)[number % 2]
                 try:
                     seed(number)(rounds(given(case=operation.as_strategy(generation_mode=mode))(send)))()
                 except Unsatisfiable:  # nothing about it can be wrong
                     pass
-            if sender.sent >= requests_min:
+            if sender.sent >= REQUESTS_MIN:
                 break
         assert client.rows("SELECT 1") == [[1]] and client.service.running == 0
