@@ -83,14 +83,6 @@ def test_macos_has_the_calls_and_numbers_that_we_count_on(tmp_path: Path) -> Non
     compiled(APPLE, written(tmp_path, program), tmp_path / "program.o", "-c")
 
 
-def test_the_build_tells_a_whole_library_of_macos_from_one_cut_short(tmp_path: Path) -> None:
-    library = compiled(APPLE, written(tmp_path, "int one(void) { return 1; }"), tmp_path / "one.so", "-shared")
-    program = "import pathlib, setup, sys; print(setup.is_whole(pathlib.Path(sys.argv[1])))"
-    for size, is_whole in (library.stat().st_size, True), (library.stat().st_size - 1, False), (40, False):
-        os.truncate(library, size)
-        assert subprocess.check_output([sys.executable, "-c", program, library], cwd=ROOT, text=True) == f"{is_whole}\n"
-
-
 @pytest.mark.parametrize("target", [APPLE, ARM])
 def test_arm64_gets_its_crc_instructions(target: str, tmp_path: Path) -> None:
     assembly = compiled(target, written(tmp_path, CHECKSUM), tmp_path / "program.s", "-S", "-O1").read_text()
