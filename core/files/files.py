@@ -133,6 +133,6 @@ def encoding_named(name: str, *, is_any: bool = False) -> str:
         encoding = codecs.lookup(re.sub(r"(?i)^win(?=\d)", "cp", name.upper().replace("SQL_ASCII", "ascii"))).name
         if "\n".encode(encoding) == b"\n" or (is_any and b"\n" in "\n".encode(encoding)):
             return encoding
-    except (LookupError, UnicodeError):
+    except (LookupError, ValueError):
         pass
     raise InvalidParameterValue(f'"{name}" is not a valid encoding name')

@@ -25,7 +25,8 @@ PARSERS = {
     "core/_ext/text": "containers csv_records graphql_text hstore_text json_parsing json_text sql_text",
     "core/_ext/text_search": "analyzer parser ranks tsquery tsvector word_cache",
     "core/_ext/values": "document scalars usual_ranges",
-    "frontends/postgres/_ext": "conversing fast_queries fields",
+    "core/_ext/wire": "field_reader",
+    "frontends/postgres/_ext": "conversing fast_queries",
     "protocol/_ext": "messagepack zmtp",
 }
 FLAGS = "-shared -fPIC -O1 -gline-tables-only -w -fno-strict-aliasing -fwrapv -fsanitize=address,fuzzer-no-link".split()

@@ -189,7 +189,7 @@ def _codec(name: str) -> str:
     try:
         "".encode(plain)  # refuses codecs such as hex, which are not for texts
         return codecs.lookup(plain).name
-    except (LookupError, UnicodeError):
+    except (LookupError, ValueError):
         raise InvalidParameterValue(f'invalid encoding name "{name}"') from None
 
 

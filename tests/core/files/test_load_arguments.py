@@ -182,3 +182,12 @@ def test_a_note_names_the_callers_line_and_an_option_that_works(db: Any, tmp_pat
         db.load("one", tmp_path / "a.csv", create=True)
     assert notes[0].filename == __file__
     assert [db.load("two", tmp_path / "a.csv", create=True, header=no) for no in (False, "no")] == [2, 2]
+
+
+@pytest.mark.parametrize("name", ["utf\0-8", "hex", "unknown"])
+def test_a_name_that_is_no_encoding_is_refused(db: phantomdb.Database, tmp_path: Path, name: str) -> None:
+    (file := tmp_path / "rows.csv").write_text("a\n1\n")
+    with pytest.raises(InvalidParameterValue, match="encoding name"):
+        db.load("t", file, encoding=name)
+    with pytest.raises(InvalidParameterValue, match="encoding name"):
+        db.sql("SELECT convert_to('a', ?)", [name]).scalar()
