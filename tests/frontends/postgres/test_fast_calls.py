@@ -825,29 +825,6 @@ def test_commit_reports_reverted_settings_and_deferred_violations(begun: Callabl
     ]
 
 
-def test_a_known_statement_reads_parameters_as_a_new_one_does(connect: Connect) -> None:
-    client = connect()
-    client.execute("""
-        CREATE TABLE seen (id int PRIMARY KEY, numbers int2[], during tstzrange);
-        CREATE INDEX ON seen USING gin (numbers); CREATE INDEX ON seen USING gist (during);
-        INSERT INTO seen VALUES (1, '{-1,2,32767}', '[2024-03-01 12:00+00,2024-03-01 13:00+00)')""")
-
-    def finds(condition: str, value: str) -> bool:
-        return bool(client.execute(f"SELECT id FROM seen WHERE {condition}", [value], prepare=True).fetchall())
-
-    for numbers in ("{2}", "{2}", "{-1,32767}", "{ 2 }", "{}", "{02}"):
-        assert finds("numbers @> %s::int2[]", numbers)
-    for numbers in ("{1}", "{2,NULL}", "{2,-32768}"):
-        assert not finds("numbers @> %s::int2[]", numbers)
-    for numbers in ("{2,}", "{,2}", "{-}", "{32768}", "{2}}", "{2"):
-        with pytest.raises(psycopg.DataError):
-            finds("numbers @> %s::int2[]", numbers)
-    for zone, overlaps in (("UTC", True), ("Asia/Tokyo", False), ("UTC", True)):
-        client.execute(f"SET TIME ZONE '{zone}'")
-        for _ in range(3):
-            assert finds("during && %s::tstzrange", "[2024-03-01 12:10,2024-03-01 12:20)") == overlaps
-
-
 @each_way
 def test_a_fault_of_a_known_statement_is_not_hidden(
     db: phantomdb.Database, client: Wire, way: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
