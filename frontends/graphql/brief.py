@@ -12,8 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.work_limit import require_thread
-from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
+from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS, brief_rows
 from phantomdb.core.query.fast.plans import prepare
 from phantomdb.core.query.fast.statements import Prepared
 
@@ -23,8 +22,6 @@ if TYPE_CHECKING:
     from phantomdb.core.support.shortcuts import Reason
     from phantomdb.frontends.graphql.planning.compiler import CompiledField
 
-ROWS_MAX = 1000  # that all root fields may read together, which takes about as long as the request itself
-STEPS_MAX = 200_000  # rows times the parts of a plan, so that a long condition sees fewer rows
 FIELDS_MAX = 200  # of the operation, aliases and those of fragments counted
 # A server's loop has these limits, too.
 TEXT_CHARACTERS_MAX = 16 << 10
@@ -55,7 +52,7 @@ def _read(
 ) -> list[object] | Reason:
     values = list[object]()
     for field in fields:
-        prepared = _prepared(session, field, catalog, ROWS_MAX // len(fields))
+        prepared = _prepared(session, field, catalog, len(fields))
         if prepared.direct is None or prepared.direct.takes_numbers or not prepared.may_run_inline:
             return "sql_context"
         if (result := prepared.run_inline(session, parameters)) is None:
@@ -64,7 +61,7 @@ def _read(
     return values
 
 
-def _prepared(session: Session, field: CompiledField, catalog: Catalog, rows_max: int) -> Prepared:
+def _prepared(session: Session, field: CompiledField, catalog: Catalog, field_count: int) -> Prepared:
     """The statement lasts as long as its query, whose plan the session makes and renews."""
     queries = session.executor.prepared
     query = queries.of(field.query, catalog)
@@ -74,5 +71,5 @@ def _prepared(session: Session, field: CompiledField, catalog: Catalog, rows_max
         assert prepared is not None
         if prepared.direct is not None:
             prepared.direct.is_silent = True
-        query.statement, query.inline_rows = prepared, min(rows_max, STEPS_MAX // len(list(walk(query.query.plan))))
+        query.statement, query.inline_rows = prepared, brief_rows(query.query.plan, field_count)
     return prepared

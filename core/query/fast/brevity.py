@@ -91,6 +91,8 @@ _OF_FIXED_SIZE = frozenset(
 )
 _SHORT = _OF_FIXED_SIZE | {Kind.DECIMAL, Kind.NULL}
 
+ROWS_MAX = 1000  # that may be read while others wait: under a millisecond
+STEPS_MAX = 200_000  # rows times the parts of a plan, so that a long condition sees fewer rows
 AGGREGATE_GROWTH, GROWTH_LIMIT = 10, 1000  # two nested aggregates, with a few objects around them
 
 # After these a server's loop leaves the call to a thread, which may wait for the disk or another node.
@@ -104,6 +106,11 @@ def is_brief(node: plan.Node | plan.Expression, catalog: Catalog | None = None, 
         return False
     searched = [] if catalog is None else list(_searched(node, catalog))
     return _is_brief(node, lambda part: _is_cheap(part) or part in searched or _limits_itself(part))
+
+
+def brief_rows(node: plan.Node, plan_count: int = 1) -> int:
+    """Returns how many rows an inline run may read, if its request has `plan_count` plans like this one."""
+    return max(1, min(ROWS_MAX // plan_count, STEPS_MAX // sum(1 for _ in walk(node))))
 
 
 def _searched(node: plan.Node | plan.Expression, catalog: Catalog) -> Iterator[plan.Part]:

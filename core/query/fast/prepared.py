@@ -362,6 +362,11 @@ class PreparedQuery(PreparedRun):
 
         return is_brief(self.query.plan, self.catalog)
 
+    def _brief_rows(self) -> int:
+        from phantomdb.core.query.fast.brevity import brief_rows
+
+        return brief_rows(self.query.plan)
+
     def has_many_rows(self) -> bool:
         """Whether the query is expected to read so many rows that a change with it needs the general path, where it can
         be cancelled."""

@@ -142,7 +142,13 @@ def threads_taken(admission: Admission, call: Callable[[], object]) -> int:
         ("SELECT length(btrim(n::text, id::text)) FROM t WHERE id < {}", False),
         ("SELECT sum(id) OVER (ROWS 1 PRECEDING) FROM t WHERE id < {}", False),
         ("SELECT length(repeat('x', n)) FROM t WHERE id < {}", False),
-        ("SELECT count(*) FROM t a, t b, t c, t d, t e, t f, t g, t h, t i WHERE a.id < {}", False),
+        ("SELECT count(*) FROM t a, t b, t c, t d, t e, t f, t g, t h WHERE a.id < {}", True),
+        ("SELECT count(*) FROM t a, t b, t c, t d, t e, t f, t g, t h, t i, t j WHERE a.id < {}", False),
+        pytest.param(
+            f"SELECT coalesce({600 * 'h.n, '}0) FROM t a, t b, t c, t d, t e, t f, t g, t h WHERE a.id < {{}}",
+            False,
+            id="a long plan reads fewer rows",
+        ),
     ],
 )
 def test_a_query_takes_a_thread_if_it_could_take_long(

@@ -49,7 +49,8 @@ class PreparedRun:
     _confined: object  # None: for_run() has no other query
     _passed: int
     _to_pass: int
-    inline_rows: int  # that an inline run may read; at first 250
+    inline_rows: int  # that an inline run may read; 0: the first one asks _brief_rows()
+    def _brief_rows(self) -> int: ...
     def _is_stale(self) -> bool:
         """Whether a table has more changes than its limit, so that another plan may be better."""
     def rows(

@@ -10,7 +10,6 @@ from ..row_operators import TooManyRows as _TooManyRows
 from ..row_reader import STALE as _STALE
 
 cdef enum:
-    BRIEF_ROWS = 250                 # that may be read while others wait
     MOST_PASSED = 63                 # inline runs that are not tried after one has given up
 
 
@@ -62,9 +61,6 @@ cdef class PreparedRun:
     cdef public Py_ssize_t _passed, _to_pass, inline_rows
     cdef int inline_passed, inline_to_pass
 
-    def __cinit__(self):
-        self.inline_rows = BRIEF_ROWS
-
     def _is_stale(self):
         return self.is_stale()
 
@@ -89,6 +85,8 @@ cdef class PreparedRun:
             if (confined := self.for_run(core, parameters)) is not self:
                 return (<PreparedRun?> confined).result(core, parameters, rows, version, check, consume, most_cost)
         if is_inline():
+            if not self.inline_rows:
+                self.inline_rows = self._brief_rows()
             return self.result_inline(core, parameters, rows, version, consume, most_cost, self.inline_rows)
         if plan is None or self.is_stale():
             plan = self.row_plan(core)
