@@ -68,6 +68,10 @@ class Locks(Protocol):
     def give_back_all(self) -> None: ...
 
 
+class StepCounter(Protocol):
+    volatile_steps: int  # grows with each step of a body that calls a volatile function or raises a notice
+
+
 class Routines(Protocol):
     """Runs the functions that users define."""
 
@@ -75,8 +79,8 @@ class Routines(Protocol):
     def trigger_depth(self) -> int: ...
 
     @property
-    def volatile_steps(self) -> int | None:
-        """Grows with each step of a body that calls a volatile function or raises a notice. None: nobody counts."""
+    def counter(self) -> StepCounter | None:
+        """None: nobody counts."""
 
     def call(
         self,

@@ -36,6 +36,9 @@ class Interpreter(Protocol):
     ) -> Any:
         """The function's value; with `columns`, the list of its rows."""
 
+    def prepared(self, function: Function, catalog: Catalog) -> Callable[[Sequence[Any], Sequence[Type] | None], Any]:
+        """call() for one function of this catalog."""
+
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any, attempt: None = None) -> Any:
         """The row that the trigger's function returns."""
 

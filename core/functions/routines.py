@@ -12,6 +12,7 @@ Views and other definitions store these calls. A call that may not write is plan
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any
 
 from phantomdb.core import context
@@ -30,17 +31,13 @@ def _routines() -> context.Routines:
     return routines
 
 
-def _caller(types: Sequence[Type]) -> Callable[..., object]:
-    own_types = types[2:]
+def _caller(types: Sequence[Type], *, gives_rows: bool = False) -> Callable[..., object]:
+    own_types, columns = types[2:], types[2].parts if gives_rows else None
 
     def call(function: int, may_write: bool, _type: None, *arguments: object) -> object:
-        return _routines().call(function, arguments, may_write, None, own_types)
+        return _routines().call(function, arguments, may_write, columns, own_types)
 
     return call
-
-
-def _rows(types: Sequence[Type], function: int, may_write: bool, _type: None, *arguments: object) -> object:
-    return _routines().call(function, arguments, may_write, types[2].parts, types[2:])
 
 
 def _columns(row: Type) -> tuple[tuple[str, Type], ...]:
@@ -121,10 +118,10 @@ register(
         FunctionKind.TABLE,
         _ARGUMENTS,
         lambda types: types[2].parts[0],
-        _rows,
+        partial(_caller, gives_rows=True),
+        is_made_for_types=True,
         is_variadic=True,
         is_strict=False,
-        takes_types=True,
         volatility=Volatility.STABLE,
         columns_of=lambda types: _columns(types[2]),
         summary="the rows of a function that a user has defined",

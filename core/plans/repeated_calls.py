@@ -16,7 +16,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.kept_results import KeptCall
-from phantomdb.core.context import running
+from phantomdb.core.context import StepCounter, running
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
@@ -34,9 +34,9 @@ def once_for_each(
 ) -> RowExpression:
     """A call whose results are kept until the run ends. `varying`: the positions of the arguments that depend on the
     row."""
-    return KeptCall(function, arguments, varying, is_strict, context.kept, KEPT_BYTES, _volatile_steps)
+    return KeptCall(function, arguments, varying, is_strict, context.kept, KEPT_BYTES, _counter)
 
 
-def _volatile_steps() -> int | None:
+def _counter() -> StepCounter | None:
     context = running()
-    return None if context is None or context.routines is None else context.routines.volatile_steps
+    return None if context is None or context.routines is None else context.routines.counter

@@ -563,7 +563,7 @@ def _as_routine(run: Run, run_fields: Callable[[Run], T], *, writes: bool) -> T:
     calls = run.session.transaction_state.after_commit
     count, token = len(calls), RUN.set(run)
     try:
-        return run.session.nested(run.rows, partial(run_fields, run), is_enclosed=not writes)
+        return run.session.nested(run.rows.unguarded, partial(run_fields, run), is_enclosed=not writes)
     except BaseException:
         del calls[count:]
         raise

@@ -4,14 +4,15 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression
+from phantomdb.core.context import StepCounter
 
 def exact_key(values: Sequence[object]) -> tuple[object, ...] | None:
     """A key that only these very values have, if there is one. It has their classes, since Python's True equals 1."""
 
 class KeptCall(RowExpression):
     """Like FunctionValue, but it keeps its results in `kept`. `varying`: the positions of the arguments that depend on
-    the row. Beyond `most_bytes` the results are dropped, and gathered anew. A result is kept only if `volatile_steps`
-    gives the same number before and after the call."""
+    the row. Beyond `most_bytes` the results are dropped, and gathered anew. A result is kept only if the counter
+    that `find_counter` gives shows the same number before and after the call."""
 
     def __init__(
         self,
@@ -21,5 +22,5 @@ class KeptCall(RowExpression):
         is_strict: bool,
         kept: dict[Any, Any],
         most_bytes: int,
-        volatile_steps: Callable[[], int | None],
+        find_counter: Callable[[], StepCounter | None],
     ) -> None: ...

@@ -15,8 +15,13 @@ cdef object UNKNOWN = object()
 
 
 cpdef tuple exact_key(values):
-    cdef list classes = [type(value) for value in values]
-    return (*values, *classes) if EXACT.issuperset(classes) else None
+    cdef list key = []
+    for value in values:
+        if type(value) not in EXACT:
+            return None
+        key.append(value)
+        key.append(type(value))
+    return tuple(key)
 
 
 cdef inline Py_ssize_t text_size(value) except -1:
@@ -27,9 +32,10 @@ cdef inline Py_ssize_t text_size(value) except -1:
 cdef class _Results:
     cdef dict by_key
     cdef Py_ssize_t size
+    cdef object counter
 
-    def __cinit__(self):
-        self.by_key = {}
+    def __cinit__(self, counter):
+        self.by_key, self.counter = {}, counter
 
     cdef int add(self, tuple key, result, Py_ssize_t most_bytes) except -1:
         cdef Py_ssize_t size = ENTRY_BYTES + text_size(result)
@@ -46,17 +52,17 @@ cdef class _Results:
 cdef class KeptCall(RowExpression):
     """The stub says what the arguments mean."""
 
-    cdef object function, volatile_steps
+    cdef object function, find_counter
     cdef tuple arguments, varying
     cdef dict kept
     cdef bint is_strict
     cdef Py_ssize_t most_bytes
 
     def __init__(self, function, arguments, varying, bint is_strict, dict kept not None, Py_ssize_t most_bytes,
-                 volatile_steps):
+                 find_counter):
         self.function, self.varying, self.is_strict = function, tuple(varying), is_strict
         self.arguments = tuple([<RowExpression?> argument for argument in arguments])
-        self.kept, self.most_bytes, self.volatile_steps = kept, most_bytes, volatile_steps
+        self.kept, self.most_bytes, self.find_counter = kept, most_bytes, find_counter
 
     cdef object value(self, object row):
         cdef list values = [(<RowExpression> argument).value(row) for argument in self.arguments]
@@ -69,12 +75,14 @@ cdef class KeptCall(RowExpression):
         if key is None:
             return self.function(*values)
         if (results := self.kept.get(self)) is None:
-            results = self.kept[self] = _Results()
+            results = self.kept[self] = _Results(self.find_counter())
+        if results.counter is None:
+            return self.function(*values)
         result = results.by_key.get(key, UNKNOWN)
         if result is UNKNOWN:
-            before = self.volatile_steps()
+            before = results.counter.volatile_steps
             result = self.function(*values)
             # The size of a container is not known at a glance, and a caller may change it.
-            if before is not None and before == self.volatile_steps() and not isinstance(result, (list, tuple, dict)):
+            if before == results.counter.volatile_steps and not isinstance(result, (list, tuple, dict)):
                 results.add(key, result, self.most_bytes)
         return result

@@ -43,7 +43,7 @@ def _rows(block: Function, query: str) -> list[Row]:
         raise FeatureNotSupported(f"{block.name}() cannot run its query here; put its result into a table first")
     session, rows = caller
     assert block.result.composite is not None
-    found = SessionRoutines(ref(session), ref(rows.unguarded)).run(block, [query], False, block.result.composite.types)
+    found = SessionRoutines(ref(session), ref(rows.unguarded)).call(block, [query], False, block.result.composite.types)
     return [row for row in found if None not in row]
 
 

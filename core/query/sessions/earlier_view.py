@@ -9,7 +9,7 @@ the function runs with a view of the transaction's writes that lacks it. So do t
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
 if TYPE_CHECKING:
@@ -87,16 +87,16 @@ class EarlierView:
         self._core, self._mark, self._writes = core, mark, _earlier_writes()()
         self.later: list[Callable[[], None]] = []
 
-    def run(self, call_stack: Viewing, call: Callable[[], T]) -> T:
+    def run(self, call_stack: Viewing, call: Callable[..., T], *arguments: object) -> T:
         call_stack.earlier_view = self
         try:
-            result = self._writes.call_as_of(self._core, self._mark, call)
+            result = self._writes.call_as_of(self._core, self._mark, partial(call, *arguments))
         finally:
             call_stack.earlier_view = None
         for write in self.later:
             write()
         return result
 
-    def with_all_writes(self, call: Callable[[], T]) -> T:
+    def with_all_writes(self, call: Callable[..., T], *arguments: object) -> T:
         """Calls a VOLATILE function from inside the STABLE one, with all writes in sight again."""
-        return self._writes.call_with_all(self._core, call)
+        return self._writes.call_with_all(self._core, partial(call, *arguments))

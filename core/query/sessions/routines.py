@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.identity import Identity
     from phantomdb.core.query.sessions.settings import Settings
     from phantomdb.core.query.sessions.transaction_state import TransactionState
+    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.core.tables.row_triggers import BlockTrigger, Changes
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
@@ -49,13 +50,19 @@ class CallingSession(Protocol):
     identity: Identity
     transaction_state: TransactionState
     call_stack: CallStack
+    cancellation: Cancellation | None
 
     @property
     def search_path(self) -> tuple[str, ...]: ...
     @search_path.setter
     def search_path(self, path: tuple[str, ...]) -> None: ...
     def nested(
-        self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool, may_write: bool = True
+        self,
+        rows: RowTransaction,
+        function: Callable[..., T],
+        is_enclosed: bool,
+        may_write: bool = True,
+        arguments: tuple[object, ...] = (),
     ) -> T: ...
     def run_statement(
         self, function: Callable[[RowTransaction], T], *, writes: bool = True, uses_rows: bool = True
@@ -64,13 +71,22 @@ class CallingSession(Protocol):
     def take_identity(self, other: Any) -> None: ...
 
 
+class _Called(Struct):
+    """What the calls of a function have in common, as long as `types` and `catalog` are the same objects."""
+
+    types: Sequence[Type]
+    catalog: Catalog
+    instance: Function
+    call: Callable[..., object]
+
+
 class SessionRoutines(Struct, eq=False):
     """Runs routines for one session and one transaction. `rows` refers to this object, so the references back are weak:
     in a cycle, a forgotten transaction would keep its snapshot and locks until the garbage collector runs."""
 
     _session: Callable[[], CallingSession | None]
     _rows: Callable[[], RowTransaction | None]
-    _last: tuple[int, int, Function] | None = None  # the function of the last call, by its id and the catalog's version
+    _called: dict[int | Function, _Called] = {}
 
     def _running(self) -> tuple[CallingSession, RowTransaction]:
         session, rows = self._session(), self._rows()
@@ -86,10 +102,8 @@ class SessionRoutines(Struct, eq=False):
         self._running()[0].call_stack.trigger_depth = depth
 
     @property
-    def volatile_steps(self) -> int:
-        session = self._session()
-        assert session is not None
-        return session.call_stack.volatile_steps
+    def counter(self) -> CallStack:
+        return self._running()[0].call_stack
 
     @property
     def is_replica(self) -> bool:
@@ -125,10 +139,12 @@ class SessionRoutines(Struct, eq=False):
         function has changed the table's columns or indexes, by which the row is about to be written."""
         session, rows = self._running()
         catalog, call_stack = rows.catalog, session.call_stack
+        if session.cancellation is not None:
+            session.cancellation.check()
         call_stack.trigger_depth += 1
         try:
             returned: Row | None = session.nested(
-                rows, partial(session.interpreter().fire, table, trigger, operation, new, old), is_enclosed=True
+                rows, session.interpreter().fire, True, True, (table, trigger, operation, new, old)
             )
         finally:
             call_stack.trigger_depth -= 1
@@ -145,45 +161,34 @@ class SessionRoutines(Struct, eq=False):
 
     def call(
         self,
-        function: int,
+        function: int | Function,
         arguments: Sequence[object],
         may_write: bool,
         columns: Sequence[Type] | None = None,
         types: Sequence[Type] = (),
-    ) -> object:
-        """See context.Routines."""
-        rows, last = self._rows(), self._last
-        assert rows is not None
-        if last is None or last[0] != function or last[1] != rows.catalog.version:
-            last = self._last = function, rows.catalog.version, _function(rows.catalog, function)
-        called = instance_of(last[2], types) if needs_instance(last[2], types) else last[2]
-        return self.run(called, arguments, may_write, columns)
-
-    def run(
-        self, called: Function, arguments: Sequence[object], may_write: bool, columns: Sequence[Type] | None
     ) -> Any:
-        """Runs a function, which need not be in the catalog. Raises FeatureNotSupported if it changes rows although it
-        may not."""
-        session, rows = self._running()
-        state, call_stack = session.transaction_state, session.call_stack
-        call = partial(session.interpreter().call, called, arguments, columns)
+        """See context.Routines. It also takes a function that is not in the catalog. Raises FeatureNotSupported if the
+        function changes rows although it may not."""
+        session, rows, known = self._session(), self._rows(), self._called.get(function)
+        assert session is not None and rows is not None  # one of their statements is running
+        if known is None or known.types is not types or known.catalog is not rows.catalog:
+            called = function if isinstance(function, Function) else _function(rows.catalog, function)
+            called = instance_of(called, types) if needs_instance(called, types) else called
+            call = session.interpreter().prepared(called, rows.catalog)
+            known = self._called[function] = _Called(types, rows.catalog, called, call)
+        called, call_stack, call = known.instance, session.call_stack, known.call
         if (view := call_stack.earlier_view) is not None:
             call = partial(view.with_all_writes, call) if called.volatility == "volatile" else call
         elif (start := call_stack.statement_start) and called.volatility == "stable" and start.has_writes_to_hide(rows):
             call = partial(EarlierView(rows.transaction.core, start.mark).run, call_stack, call)
-        was_read_only = state.is_read_only
-        if not (was_read_only or may_write):
-            call_stack.is_call_read_only, state.is_read_only = not state.is_declared_read_only, True
         try:
-            return session.nested(rows, call, is_enclosed=not may_write, may_write=may_write)
+            return session.nested(rows, call, not may_write, may_write, (arguments, columns))
         except ReadOnlyTransaction:
-            if was_read_only or not call_stack.is_call_read_only:
+            state = session.transaction_state
+            if may_write or state.is_read_only or state.is_declared_read_only:
                 raise
             why = f"it is {called.volatility.upper()}" if called.volatility != "volatile" else "not in this query"
             raise FeatureNotSupported(f"function {called.name} may not change rows: {why}") from None
-        finally:
-            if not was_read_only:
-                state.is_read_only = call_stack.is_call_read_only = False
 
 
 class DetachedRoutines:
@@ -192,7 +197,7 @@ class DetachedRoutines:
     `table`: the work is on this table, and so has the rights of its owner."""
 
     trigger_depth = 0
-    volatile_steps = None
+    counter = None
 
     def __init__(
         self,

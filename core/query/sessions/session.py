@@ -193,40 +193,6 @@ class Session(SessionState):
         stream: ChangeStream = _access("changes").GuardedChanges(own, ids, since, timeout_s, has_definitions)
         return stream
 
-    def nested(
-        self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool, may_write: bool = True
-    ) -> T:
-        """Calls `function`, whose statements run inside the running one, in the transaction of `rows`. They end it
-        only by outside_routines(), and their errors do not fail it. Raises StatementTooComplex if routines are nested
-        too deeply."""
-        state, call_stack = self.transaction_state, self.call_stack
-        if call_stack.depth:
-            call_stack.require_depth()
-        if self.cancellation is not None:  # a recursion can take for ever without a loop
-            self.cancellation.check()
-        rows = rows.unguarded
-        before = state.transaction, state.rows, state.is_owned, call_stack.is_enclosed, state.is_read_only
-        if state.transaction is None and self.settings.values.get("default_transaction_read_only") == "on":
-            state.is_read_only = True
-        state.transaction, state.rows, state.is_owned = rows.transaction, rows, False
-        call_stack.is_enclosed = call_stack.is_enclosed or is_enclosed
-        start, call_stack.statement_start = call_stack.statement_start, None
-        call_stack.depth += 1
-        call_stack.writing_depth += may_write
-        try:
-            if call_stack.depth == 1:
-                return function()
-            self.sequence_values.update(rows.sequences.noted())  # they are noted by thread
-            return self._with_free_stack(function)
-        finally:
-            call_stack.depth -= 1
-            call_stack.writing_depth -= may_write
-            call_stack.statement_start = start
-            if state.rows is rows or state.rows is None:
-                state.transaction, state.rows, state.is_owned, call_stack.is_enclosed, state.is_read_only = before
-            else:  # the caller goes on in the transaction that the routine has begun
-                _, _, state.is_owned, call_stack.is_enclosed, _ = before
-
     @contextmanager
     def outside_routines(self) -> Iterator[None]:
         """Lets the running DO or CALL end its transaction and begin another, as a client does between statements."""
@@ -247,12 +213,19 @@ class Session(SessionState):
     def _with_free_stack(self, function: Callable[[], T]) -> T:
         return with_free_stack(function, self.interrupt)
 
+    def _run_deeper(self, rows: RowTransaction, function: Callable[..., T], arguments: Sequence[object]) -> T:
+        """What nested() does for a routine inside another."""
+        if self.cancellation is not None:  # a recursion can take for ever without a loop
+            self.cancellation.check()
+        self.sequence_values.update(rows.sequences.noted())  # they are noted by thread
+        return with_free_stack(partial(function, *arguments), self.interrupt)
+
     def run_routine(self, function: Callable[[], T]) -> T:
         """Runs DO or CALL: one statement, whose own statements see what is committed when each begins."""
 
         def work(rows: RowTransaction) -> T:
             try:
-                return self.nested(rows, function, is_enclosed=False)
+                return self.nested(rows.unguarded, function, is_enclosed=False)
             except LockAwaited as error:
                 if rows.transaction.is_open:
                     raise

@@ -92,12 +92,10 @@ class TransactionState(TransactionFields):
         "after_commit",
         "has_ended",
         "is_autocommit",
-        "is_owned",
         "open_reads",
         "pending_builds",
         "savepoints",
         "store",
-        "transaction",
     )
 
     def __init__(
@@ -105,7 +103,7 @@ class TransactionState(TransactionFields):
     ) -> None:
         self._tables, self._temporary, self._settings, self._call_stack = tables, temporary, settings, call_stack
         self.store = tables.store
-        self.transaction: KeyTransaction | None = None
+        self.transaction = None
         self.rows = None  # all rows, whatever the role may see
         self.stored_version = 0  # of the catalog in the store that the transaction sees
         self.savepoints: list[Savepoint] = []

@@ -3,6 +3,8 @@ from phantomdb.core._ext.rows.spilling.spool cimport new_spool
 
 from .frames cimport FrameFields
 
+from phantomdb.core.errors.statements import QueryError
+
 
 cdef inline bint has_null(arguments) except -1:
     for argument in arguments:
@@ -14,9 +16,9 @@ cdef inline bint has_null(arguments) except -1:
 cdef class FunctionRuns:
     """The stub says what the fields mean."""
 
-    cdef public object _frame_class, _result
+    cdef public object _frame_class, _result, _body, _stored
     cdef public list _types, _declared
-    cdef public bint _is_strict, _is_set, _is_scalar, _takes_as_passed, _has_domains
+    cdef public bint _is_strict, _is_set, _is_scalar, _takes_as_passed, _has_domains, _has_own_terms
 
     cpdef call(self, sql, arguments, columns):
         if self._is_strict and has_null(arguments):
@@ -32,7 +34,22 @@ cdef class FunctionRuns:
             frame.returned = new_spool("function")
         if self._has_domains:
             self._guard(frame)
-        self._run(frame)
+        FunctionRuns.run(self, frame, "")
         if self._has_domains or not (self._is_set or frame.returned):
             self._complete(frame)
         return frame.returned
+
+    cpdef run(self, FrameFields frame, author):
+        cdef list frames = frame.sql.frames
+        frame.function = self._stored
+        frames.append(frame)
+        try:
+            if self._has_own_terms or author:
+                self._run_on_terms(frame, author)
+            else:
+                self._body(frame)
+        except QueryError as error:
+            self._place(error, frame)
+            raise
+        finally:
+            frames.pop()

@@ -92,12 +92,14 @@ class Program(NamedTuple):
 class Entry(FunctionRuns):
     """What all calls of a function with one catalog have in common."""
 
-    __slots__ = ("_guarded", "_run", "function", "program", "signature", "version")
+    __slots__ = ("_guarded", "function", "program", "signature", "version")
 
     def __init__(self, function: Function, catalog: Catalog, signature: Signature, program: Program) -> None:
         self.function, self.version, self.signature, self.program = function, catalog.version, signature, program
         parameters, result = signature.parameters, signature.result
-        self._frame_class, self._result, self._run = Frame, result, partial(_run, function, program)
+        self._frame_class, self._result, self._body = Frame, result, program.run
+        self._stored = function if function.id else None
+        self._has_own_terms = bool(function.settings or function.is_definer or function.owned_by)
         self._is_strict, self._is_set, self._is_scalar = function.is_strict, function.is_set, result.composite is None
         self._declared = [None] * (program.width - 1 - len(parameters))
         self._types = [BOOL, *[item.type for item in parameters], *self._declared]
@@ -127,6 +129,18 @@ class Entry(FunctionRuns):
             frame.guard(slot, parameter.domain)
             if parameter.passed is not None:
                 frame.require_domains(frame.values[slot], parameter.type, parameter.domain)
+
+    def _run_on_terms(self, frame: Frame, author: str) -> None:
+        function = self.function
+        author = function.owned_by or author
+        if function.settings or function.is_definer or _is_admins(frame):
+            _run_as_defined(function, self.program, frame, author)
+        else:
+            self._body(frame)
+
+    def _place(self, error: QueryError, frame: Frame) -> None:
+        unplaced(error)
+        calls_at(error, frame)
 
     def _complete(self, frame: Frame) -> None:
         """Makes the result of a body that has returned none, and tests its domains. May raise NoReturn."""
@@ -282,25 +296,6 @@ def _result_of_row(function: Function, signature: Signature, last: Result, row: 
     return lambda values: converted(held_value(values[0], first), first, wanted)
 
 
-def _run(function: Function, program: Program, frame: Frame, author: str = "") -> None:
-    """Runs a program with the rights and settings of its function. `author`: the role that has chosen to run the
-    function, if its owner has not."""
-    frame.function, author = function if function.id else None, function.owned_by or author
-    frames = frame.sql.frames
-    frames.append(frame)
-    try:
-        if function.settings or function.is_definer or (author and _is_admins(frame)):
-            _run_as_defined(function, program, frame, author)
-        else:
-            program.run(frame)
-    except QueryError as error:
-        unplaced(error)
-        calls_at(error, frame)
-        raise
-    finally:
-        frames.pop()
-
-
 def _run_as_defined(function: Function, program: Program, frame: Frame, author: str) -> None:
     """Gives the session the rights and settings of a function. A role's function changes settings with these rights."""
     session = frame.session
@@ -405,8 +400,7 @@ def run_block(sql: BaseSqlSession, text: str) -> None:
         program = blocks.get(key) or compiled(function, _NOTHING)
         if len(text) <= LONGEST_CACHED_BLOCK:
             blocks.put(key, program)
-        declared = [None] * (program.width - 1)
-        _run(function, program, Frame(sql, [False, *declared], [BOOL, *declared], VOID))
+        Entry(function, sql.session.transaction_state.current()[1].catalog, _NOTHING, program).call(sql, (), None)
 
     sql.session.run_routine(work)
 
@@ -418,8 +412,7 @@ class _Fired(NamedTuple):
     """What all calls of one trigger have in common. `values`: those of a frame after TG_OP; `types`: all of a frame."""
 
     version: int  # of the catalog
-    function: Function
-    program: Program
+    entry: Entry
     row: Type
     values: list[object]
     types: list[Type | None]
@@ -446,8 +439,7 @@ def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger,
     given = _OF_TRIGGERS if trigger.arguments else _OF_TRIGGERS | {"tg_argv": array(TEXT)}  # NULL has no bounds
     return _Fired(
         catalog.version,
-        function,
-        program,
+        entry,
         row,
         [
             trigger.name,
@@ -478,14 +470,15 @@ class Interpreter:
         self, function: Function, arguments: Sequence[object], columns: Sequence[Type] | None, attempt: None = None
     ) -> Any:
         """Returns the value of a function; with `columns`, its rows."""
-        sql = self._sql
+        return self.prepared(function, self._sql.session.transaction_state.current()[1].catalog)(arguments, columns)
+
+    def prepared(self, function: Function, catalog: Catalog) -> Callable[[Sequence[Any], Sequence[Type] | None], Any]:
+        """Returns call() for one function of this catalog."""
         if function.aggregate is not None:
             from phantomdb.frontends.sql.routines.aggregates.folding import fold
 
-            return fold(sql, function, arguments)
-        rows = sql.session.transaction_state.rows
-        assert rows is not None
-        return self._programs.of(function, rows.catalog).call(sql, arguments, columns)
+            return lambda arguments, _columns: fold(self._sql, function, arguments)
+        return partial(self._programs.of(function, catalog).call, self._sql)
 
     def fire(
         self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None, attempt: None = None
@@ -502,10 +495,10 @@ class Interpreter:
         fired = self._triggers.get(key)
         if fired is None or fired.version != rows.catalog.version:
             fired = self._triggers.put(key, _fired(self._programs, rows.catalog, table, trigger, shown))
-        _, function, program, row, values, types, tables = fired
+        _, entry, row, values, types, tables = fired
         frame = Frame(self._sql, [False, new, old, operation, *values], types.copy(), row)
         frame.tables = tables
-        _run(function, program, frame, table.owned_by)
+        entry.run(frame, table.owned_by)
         if not frame.returned:
             raise NoReturn("control reached end of trigger procedure without RETURN")
         returned: Row | None = None if trigger.is_after or trigger.for_statement else frame.returned[0]
