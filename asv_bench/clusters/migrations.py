@@ -47,6 +47,7 @@ STATEMENTS = [
     "UPDATE page SET n = n + 1 WHERE n % 1000 = 1",
     "DELETE FROM page WHERE n % 1000 = 7",
     "UPDATE page SET n = n + 10",
+    "DELETE FROM page",
 ]
 
 

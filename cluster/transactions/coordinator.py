@@ -199,11 +199,29 @@ class Coordinator:
     def begin(self, work: WorkByGroup, term: int, has_lost_locks: Callable[[], bool] = bool) -> Attempt:
         """Begin an attempt to commit. Thread-safe. Then call stage() for each of the work's pieces, and
         commit() or abort()."""
-        return Attempt(messages.name_of(work.snapshot, self._node, next(self._numbers)), work, term, has_lost_locks)
+        if work.delegated is None:
+            return Attempt(self._new_name(work.snapshot), work, term, has_lost_locks)
+        attempt = Attempt(work.delegated.name, work, term, has_lost_locks)
+        attempt.asked, attempt.is_large = set(work.delegated.groups), True
+        return attempt
+
+    def _new_name(self, snapshot: int) -> bytes:
+        return messages.name_of(snapshot, self._node, next(self._numbers))
+
+    def delegate(self, snapshot: int) -> bytes:
+        """Return the name for an attempt whose first pieces other nodes stage, and vouch for it. Thread-safe."""
+        self._open.add(name := self._new_name(snapshot))
+        return name
+
+    async def stage_for(self, name: bytes, group: int, part: bytes) -> None:
+        """Send one piece for the node that has delegated it, which alone vouches for the transaction."""
+        attempt = Attempt(name, WorkByGroup(messages.snapshot_of(name), {}, ()), 0, bool)
+        await self._prepare(attempt, {group: part}, ROOT, is_piece=True)
 
     async def stage(self, attempt: Attempt, piece: Mapping[int, bytes]) -> None:
         """Send one piece of a large transaction to its groups."""
         attempt.is_large = True
+        self._open.add(attempt.name)
         await self._prepare(attempt, piece, ROOT, is_piece=True)
 
     async def abort(self, attempt: Attempt) -> None:
@@ -255,6 +273,7 @@ class Coordinator:
         elif others and grants.newest.ts < work.snapshot and self._oracle.is_running:
             await grants.take()  # costs nothing at the root's leader, and saves the group a request
         if others:
+            self._open.add(attempt.name)
             above = await self._prepare(attempt, others, primary)
         commit = Commit(
             primary,
@@ -279,7 +298,6 @@ class Coordinator:
     async def _prepare(self, attempt: Attempt, parts: Mapping[int, bytes], primary: int, is_piece: bool = False) -> int:
         """Prepare the parts in their groups, and return the newest timestamp of the prepares. It waits for all answers
         even after a refusal, so that no abort overtakes a prepare."""
-        self._open.add(attempt.name)
         attempt.asked.update(parts)
         answers = [
             self._tasks.start(

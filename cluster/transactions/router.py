@@ -20,7 +20,15 @@ from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding import routing
 from phantomdb.core.storage.sharding.participant import Participant
-from phantomdb.core.storage.sharding.router import NOT_HERE, HashSlotsMoved, Return, Step, WorkByGroup, WouldBlock
+from phantomdb.core.storage.sharding.router import (
+    NOT_HERE,
+    Delegated,
+    HashSlotsMoved,
+    Return,
+    Step,
+    WorkByGroup,
+    WouldBlock,
+)
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.support import stopping
 
@@ -153,6 +161,15 @@ class ClusterRouter:
     def _begin(self, work: WorkByGroup) -> Attempt:
         term = self._root.store.term
         return self._coordinator.begin(work, self._root.raft.term, lambda: term.is_over)
+
+    def delegate(self, snapshot: int) -> bytes:
+        return self._coordinator.delegate(snapshot)
+
+    def stage(self, name: bytes, group: int, part: bytes) -> None:
+        self._wait(self._coordinator.stage_for(name, group, part))
+
+    def abandon(self, delegated: Delegated) -> None:
+        self._transactions.submit(self._coordinator.abort(self._begin(WorkByGroup(0, {}, (), delegated=delegated))))
 
     def commit(self, work: WorkByGroup) -> int:
         """Commit, and return the timestamp. Once the commit is on its way, a cancellation does not stop it, so the call

@@ -101,13 +101,20 @@ class GuardedExecutor(Executor):
         return guarded.statement, rows.unguarded, guarded.parameters(self.session, parameters)
 
     def execute(
-        self, statement: plan.Statement, rows: RowTransaction, parameters: Sequence[object], tag: str
+        self,
+        statement: plan.Statement,
+        rows: RowTransaction,
+        parameters: Sequence[object],
+        tag: str,
+        *,
+        is_last: bool = False,
     ) -> Result:
         guarded = self._guarded(statement, rows)
         if guarded is None:
-            return self.unguarded.execute(statement, rows, parameters, tag)
+            return self.unguarded.execute(statement, rows, parameters, tag, is_last=is_last)
         session, rows = self.session, rows.unguarded
-        result = self.unguarded.execute(guarded.statement, rows, guarded.parameters(session, parameters), tag)
+        values = guarded.parameters(session, parameters)
+        result = self.unguarded.execute(guarded.statement, rows, values, tag, is_last=is_last)
         self._note(guarded, rows)  # afterwards: FOR UPDATE must be the first to read
         return result
 
@@ -145,8 +152,10 @@ class GuardedExecutor(Executor):
         rows: RowTransaction,
         parameters: Sequence[object],
         source: Iterable[Row] | None = None,
+        *,
+        is_last: bool = False,
     ) -> Result:
-        return self.unguarded.change(program, rows.unguarded, parameters, source)
+        return self.unguarded.change(program, rows.unguarded, parameters, source, is_last=is_last)
 
     def query(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str = "SELECT"

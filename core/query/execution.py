@@ -27,8 +27,15 @@ class Executor(QueryExecutor):
     """Runs the statements of one session."""
 
     def execute(
-        self, statement: plan.Statement, rows: RowTransaction, parameters: Sequence[object], tag: str
+        self,
+        statement: plan.Statement,
+        rows: RowTransaction,
+        parameters: Sequence[object],
+        tag: str,
+        *,
+        is_last: bool = False,
     ) -> Result:
+        """For `is_last` see change()."""
         if isinstance(statement, plan.Query):
             if not facts(statement.plan).traits & LOCKS:
                 return self.query(statement, rows, parameters, tag)
@@ -36,7 +43,7 @@ class Executor(QueryExecutor):
         else:
             changed = self.prepared.derived(statement, _as_it_runs)
             if not isinstance(changed, plan.Query):
-                return self.change(self.program(changed, rows.catalog), rows, parameters)
+                return self.change(self.program(changed, rows.catalog), rows, parameters, is_last=is_last)
             query = changed
             attempt = partial(self._change_by_query, statement, query, rows, parameters)
         if not (traits := facts(query.plan).traits) & LOCKS:
@@ -93,11 +100,21 @@ class Executor(QueryExecutor):
         rows: RowTransaction,
         parameters: Sequence[object],
         source: Iterable[Row] | None = None,
+        *,
+        is_last: bool = False,
     ) -> Result:
-        """Runs a change that is no node of a query. For `source` see ChangeProgram.run()."""
+        """Runs a change that is no node of a query. For `source` see ChangeProgram.run(). `is_last`: nothing but the
+        end of its transaction follows, so that need not see what it writes."""
         rows.write_to(program.table, program.reach.fences)
         session, run = self.session, partial(program.run, self, rows, parameters, source)
-        result = program.result(as_statement(session.call_stack, rows, run) if program.reads_between_rows else run())
+        changed: int | Sequence[Row] | None = None
+        if is_last and program.key_position is not None and session.engine.store.engine.has_rules:
+            from phantomdb.core.query.fragments.changes import change_in_groups
+
+            changed = change_in_groups(self, program, rows, parameters)
+        if changed is None:
+            changed = as_statement(session.call_stack, rows, run) if program.reads_between_rows else run()
+        result = program.result(changed)
         session.engine.statistics.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
         return result
 

@@ -31,6 +31,7 @@ from phantomdb.core.storage.sharding.router import (
     ALL_HASH_SLOTS,
     HASH_SLOT_COUNT,
     ROOT,
+    Delegated,
     MustWait,
     NeedsGrant,
     Return,
@@ -61,6 +62,8 @@ class LocalGroups:
         self._mutex = threading.Lock()  # guards the grants
         self._numbers = itertools.count()
         self._run = os.urandom(8)
+        self._delegated: set[bytes] = set()
+        self._staging = threading.RLock()  # no piece may follow abandon(), since nothing here would recover it
         options = replace(
             store.options,
             partitions=HASH_SLOT_COUNT,
@@ -188,9 +191,29 @@ class LocalGroups:
         for group in groups:
             self.participants[group].release(holder)
 
+    def _new_name(self) -> bytes:
+        return self._run + b"%d" % next(self._numbers)
+
+    def delegate(self, _snapshot: int) -> bytes:
+        self._delegated.add(name := self._new_name())
+        return name
+
+    def stage(self, name: bytes, group: int, part: bytes) -> None:
+        with self._staging:
+            if name not in self._delegated:
+                raise RetryableConflict("the transaction has ended")
+            stage = partial(Participant.stage, transaction=name, primary=ROOT, data=part, may_block=True)
+            self._ask("own stage", group, stage)
+
+    def abandon(self, delegated: Delegated) -> None:
+        with self._staging, suppress(PhantomError):
+            self._delegated.discard(delegated.name)
+            self._resolve_intents(delegated.groups, delegated.name, 0)
+
     def commit(self, work: WorkByGroup) -> int:
-        transaction, primary = self._run + b"%d" % next(self._numbers), work.written[0]
-        asked: set[int] = set()
+        transaction, primary = work.delegated.name if work.delegated else self._new_name(), work.written[0]
+        asked = set(work.delegated.groups if work.delegated else ())
+        self._delegated.discard(transaction)
         commit_ts = 0
         try:
             for piece in work.pieces or ():

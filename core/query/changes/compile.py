@@ -293,6 +293,7 @@ class _Compiler:
             and facts(query.plan).traits & (RECORD | ROUTINE | SUBQUERY | VOLATILE) == RECORD
         )
         return ChangeProgram(
+            statement,
             statement.table,
             type(statement).__name__.upper(),
             query,

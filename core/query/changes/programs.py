@@ -80,6 +80,7 @@ class ChangeProgram(Struct, frozen=True):
     Its expressions read a row that ends with the *tail* of a run: the parameters, and if it has `subqueries`, a
     ReadSubquery for each."""
 
+    statement: plan.Change
     table: int
     tag: str
     query: plan.Query | None  # gives the source rows; None: `cells` do

@@ -230,7 +230,7 @@ class Prepared:
         if rows.catalog.version != self.catalog.version:
             raise StalePlan
         rows.use_tables(self.used)
-        result = session.executor.change(program, rows, values)
+        result = session.executor.change(program, rows, values, is_last=session.transaction_state.transaction is None)
         rows.fence_all(self.used, writes=True)
         return result
 

@@ -21,6 +21,7 @@ row_sets.py     the rows that travel
 asking.py       the statement's side
 parts.py        a query in parts, one for each group, which Flight SQL gives to different readers
 definitions.py  the checks of new constraints and the builds of indexes, which the groups do too
+changes.py      a large UPDATE or DELETE, of which each group does its part
 samples.py      the planner's sample of a table, which the groups take
 answering.py    the node of a group's leader
 group.py        the executors and column copies over one group's store

@@ -11,17 +11,32 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec import DecodeError, msgpack
 
 from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core.errors import InvalidArgument, PhantomError
+from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import QueryError, StatementCancelled
+from phantomdb.core.query.fragments.changes import answer_change
 from phantomdb.core.query.fragments.definitions import answer_build
 from phantomdb.core.query.fragments.group import GroupQueries
-from phantomdb.core.query.fragments.messages import Answer, Build, Declined, Next, Request, Sample, Start, Stop
+from phantomdb.core.query.fragments.messages import (
+    Answer,
+    Build,
+    Change,
+    Declined,
+    Next,
+    Opening,
+    Request,
+    Sample,
+    Stage,
+    Start,
+    Stop,
+)
 from phantomdb.core.query.fragments.samples import answer_sample
+from phantomdb.core.storage.sharding.router import HashSlotsMoved
 from phantomdb.core.support.cancellation import Cancellation
 
 if TYPE_CHECKING:
@@ -56,6 +71,7 @@ class _Run:
         self._pieces: deque[Answer] = deque()
         self._first = 0  # the number of the oldest piece, which may be asked for again
         self._failure: Exception | None = None
+        self._stage: Stage | None = None
         self._lease_s, self._asked_at = max(lease_s, ABANDONED_S), time.monotonic()
 
     @property
@@ -68,6 +84,19 @@ class _Run:
             self.cancellation.check()
             self._pieces.append(piece)
             self._changed.notify_all()
+
+    def await_stage(self) -> Stage:
+        with self._changed:
+            self._changed.wait_for(lambda: self._stage or self._failure)
+            if self._stage is None:
+                raise Declined
+            return self._stage
+
+    def note_stage(self, request: Stage) -> Answer:
+        with self._changed:
+            self._stage = request
+            self._changed.notify_all()
+        return Answer()
 
     def fail(self, failure: Exception) -> None:
         with self._changed:
@@ -123,13 +152,16 @@ class FragmentRuns:
         if isinstance(request, Sample):
             return answer_sample(participant.engine, snapshot, request)
         key = participant, request.run
-        run = self._runs.get(key) if isinstance(request, Next | Stop) else self._start(participant, snapshot, request)
+        run = self._start(participant, snapshot, request) if isinstance(request, Opening) else self._runs.get(key)
         answer = Answer(is_last=True)
         try:
             if run is None or isinstance(request, Stop):
                 return b""
             wait_s = WAIT_S if len(self._runs) <= MANY_RUNS else BRIEF_WAIT_S
-            answer = run.take(request.piece if isinstance(request, Next) else 0, wait_s)
+            if isinstance(request, Stage):
+                answer = run.note_stage(request)
+            else:
+                answer = run.take(request.piece if isinstance(request, Next) else 0, wait_s)
             return msgpack.encode(answer)
         except Declined:
             return b""
@@ -137,7 +169,7 @@ class FragmentRuns:
             if answer.is_last:
                 self._end(key)
 
-    def _start(self, participant: Participant, snapshot: int, request: Start | Build) -> _Run | None:
+    def _start(self, participant: Participant, snapshot: int, request: Opening) -> _Run | None:
         with self._mutex:
             if (run := self._runs.get((participant, request.run))) is not None or len(self._runs) >= MOST_RUNS:
                 return run
@@ -149,17 +181,24 @@ class FragmentRuns:
         threading.Thread(target=self._run, args=arguments, name="phantomdb-fragment", daemon=True).start()
         return run
 
-    def _run(self, run: _Run, participant: Participant, snapshot: int, request: Start | Build) -> None:
+    def _run(self, run: _Run, participant: Participant, snapshot: int, request: Opening) -> None:
         try:
             if isinstance(request, Build):
                 self._catch_up()
                 run.give(answer_build(self._root, request, run.cancellation))
+            elif isinstance(request, Change):
+                self._catch_up()
+                source = partial(
+                    self._group(participant, request.source).consumed, snapshot, request.source, run.cancellation
+                )
+                answer_change(self._root, participant.group, snapshot, request, source, run)
             else:
                 self._group(participant, request).run(snapshot, request, run.cancellation, run.give)
-        except (StatementCancelled, Declined, FieldMismatch):
+        except (StatementCancelled, Declined, FieldMismatch, HashSlotsMoved):
             run.fail(Declined())
         except PhantomError as error:  # an error of the store would be blamed on the request, so a plain read finds it
-            run.fail(error if isinstance(error, QueryError) else Declined())
+            is_conflict = isinstance(error, RetryableConflict) and isinstance(request, Change)
+            run.fail(error if is_conflict or isinstance(error, QueryError) else Declined())
         except Exception:
             logger.exception("a fragment of a plan has failed")
             run.fail(Declined())

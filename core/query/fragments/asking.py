@@ -23,7 +23,7 @@ from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import LOCKS, MODIFIES, WRITES, facts
 from phantomdb.core.plans.rewrite import outputs, transform, walk
 from phantomdb.core.query.fragments.families import parents_in
-from phantomdb.core.query.fragments.messages import Answer, Build, Declined, Next, Request, Session, Start, Stop
+from phantomdb.core.query.fragments.messages import Answer, Declined, Next, Opening, Request, Session, Start, Stop
 from phantomdb.core.query.fragments.placement import hash_slots_of, narrows_hashed_columns, reads_tables
 from phantomdb.core.query.fragments.planning import Cut, Fragment, cut
 from phantomdb.core.query.fragments.portable import query_of, table_for_groups
@@ -206,7 +206,7 @@ class PreparedFragment:
         query = query_of(self.node, tuple(dict.fromkeys(outputs(self.node))))
         return prepare(query, catalog, self._engine, counts_trips=False)
 
-    def _starts(
+    def starts(
         self,
         rows: RowTransaction,
         parameters: Sequence[object],
@@ -256,7 +256,7 @@ class PreparedFragment:
         is_exact: bool,
     ) -> RowSet:
         """Returns the rows of all groups, and adds what these have read to the transaction's reads."""
-        starts = self._starts(rows, parameters, rows_of, ranges, is_exact=is_exact)
+        starts = self.starts(rows, parameters, rows_of, ranges, is_exact=is_exact)
         answers: dict[Share, list[Answer]] = {share: [] for share in starts}
         bytes_left = min(MOST_BYTES, self._engine.workspace.memory_bytes)
         with closing(pieces_of(ranges, starts)) as pieces:
@@ -284,7 +284,7 @@ class PreparedFragment:
         core = rows.transaction.core
         if (ranges := self.ranges(core)) is None:
             raise Declined
-        starts = self._starts(rows, parameters, rows_of, ranges, is_exact=is_exact)
+        starts = self.starts(rows, parameters, rows_of, ranges, is_exact=is_exact)
         for share, start in starts.items():
             if share.hash_slots & part.hash_slots not in (0, share.hash_slots):  # this node has not heard of a split
                 raise HashSlotsMoved
@@ -310,7 +310,7 @@ class PreparedFragment:
         return hash_slots or 1
 
 
-def pieces_of(ranges: ShardedRanges, starts: Mapping[Share, Start | Build]) -> Generator[tuple[Share, Answer]]:
+def pieces_of(ranges: ShardedRanges, starts: Mapping[Share, Opening]) -> Generator[tuple[Share, Answer]]:
     """Yields the pieces of all groups as they come. If it ends before the last, it stops their runs."""
     requests: dict[Share, Request] = dict(starts)
     counts = dict.fromkeys(starts, 0)
@@ -327,7 +327,7 @@ def pieces_of(ranges: ShardedRanges, starts: Mapping[Share, Start | Build]) -> G
                     del requests[share]
                 if answer.rows is not None:
                     yield share, answer
-    except (Declined, QueryError, StatementCancelled, GeneratorExit):
+    except (Declined, QueryError, RetryableConflict, StatementCancelled, GeneratorExit):
         with suppress(PhantomError, NotNow):  # a run that nobody asks about ends by itself, only later
             if requests:
                 ranges.ask(Read.FRAGMENT, [(share, msgpack.encode(Stop(one.run))) for share, one in requests.items()])

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
 
 ASSUMED_ROWS = 100_000.0  # of each table: a sample would move more bytes than the work, whose plan has little choice
-_DECLINED = Declined, HashSlotsMoved, PhantomError, DecodeError  # InvalidArgument also from a leader that is older
+DECLINED = Declined, HashSlotsMoved, PhantomError, DecodeError  # InvalidArgument also from a leader that is older
 _decode_built = msgpack.Decoder(Built).decode
 
 
@@ -57,7 +57,7 @@ class FragmentWork:
         self, rows: RowTransaction, tables: Sequence[Table], node: plan.Node, columns: Sequence[plan.Column]
     ) -> list[Row] | None:
         # A group's optimizer would give comparisons of dynamic values another meaning than they have in a definition.
-        if not all(_lies_in_groups(rows, table) for table in tables) or rewrite_all(node) != node:
+        if not all(lies_in_groups(rows, table) for table in tables) or rewrite_all(node) != node:
             return None
         catalog = Catalog([*{table.id: _without_indexes(table) for table in tables}.values()])
         try:
@@ -70,7 +70,7 @@ class FragmentWork:
             gathered = prepared.gather(rows, (), _values_of, ranges, is_exact=True)
         except (StatementCancelled, MemoryBudgetExceeded, RetryableConflict):
             raise
-        except (*_DECLINED, RecursionError):
+        except (*DECLINED, RecursionError):
             self._engine.shortcuts.missed("fragment_declined")
             return None
         return cast("list[Row]", list(gathered.rows(range(len(columns)))))
@@ -88,7 +88,7 @@ class FragmentWork:
                 return {shares[share]: _decode_built(b"".join(answer.rows or ())) for share, answer in pieces}
         except StatementCancelled:
             raise
-        except _DECLINED:
+        except DECLINED:
             self._engine.shortcuts.missed("fragment_declined")
             return None
 
@@ -103,7 +103,7 @@ def answer_build(root: QueryEngine, request: Build, cancellation: Cancellation) 
     return Answer([msgpack.encode(built)], is_last=True)
 
 
-def _lies_in_groups(rows: RowTransaction, table: Table) -> bool:
+def lies_in_groups(rows: RowTransaction, table: Table) -> bool:
     """Whether the groups have the table by the transaction's rule, and each can tell which of its rows have expired."""
     core = rows.transaction.core
     return (

@@ -10,10 +10,10 @@ from __future__ import annotations
 import math
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, TypeVar, cast
 
 from msgspec import msgpack
 from msgspec.structs import replace
@@ -39,7 +39,7 @@ from phantomdb.core.query.fragments.placement import names_tenant
 from phantomdb.core.query.fragments.row_sets import RowCodec, RowSet
 from phantomdb.core.query.planning.statistics import StatisticsCache
 from phantomdb.core.query.query_executor import QueryExecutor
-from phantomdb.core.query.result import RowStream
+from phantomdb.core.query.result import Row, RowStream
 from phantomdb.core.query.vector.results import VectorResult
 from phantomdb.core.storage.sharding.changes import Page
 from phantomdb.core.storage.sharding.messages import Read, encode_request
@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.participant import Participant
     from phantomdb.core.storage.store import LocalStore
 
+T = TypeVar("T")
 DEFINITIONS = 200  # of fragments, that a group keeps decoded
 PIECE_BYTES = 1 << 20
 ENCODED_ROWS = 256  # of the row executor at a time
@@ -133,6 +134,33 @@ class GroupQueries(QueryEngine):
 
     def run(self, snapshot: int, request: Start, cancellation: Cancellation, give: Callable[[Answer], None]) -> None:
         """Calls `give` with each piece of the fragment's result, as it is computed."""
+        last, reads = self._at(snapshot, request, cancellation, partial(self._stream, request, give))
+        give(replace(last, is_last=True, reads=reads))
+
+    def consumed(
+        self,
+        snapshot: int,
+        request: Start,
+        cancellation: Cancellation,
+        consume: Callable[[Sequence[object], Iterable[Row]], T],
+    ) -> tuple[T, bytes]:
+        """Returns consume(the parameters, the rows) for a fragment of stored records, which need not fit into memory;
+        and a batch of what the fragment has read."""
+
+        def work(definition: _Definition, rows: RowTransaction) -> T:
+            parameters = list(definition.parameters(request.parameters))
+            return self._executor(None).consumed(definition.query, rows, parameters, partial(consume, parameters))
+
+        return self._at(snapshot, request, cancellation, work)
+
+    def _at(
+        self,
+        snapshot: int,
+        request: Start,
+        cancellation: Cancellation,
+        work: Callable[[_Definition, RowTransaction], T],
+    ) -> tuple[T, bytes]:
+        """Returns the result of the work on the fragment's tables, and a batch of what it has read."""
         definition, catalog, session = self._definition(request.definition), self._catalogs.known, request.session
         # This transaction is never committed. It shows the statement's own writes, and notes what is read.
         core = TransactionCore(self.store.engine, request.tracks_reads, snapshot, WRITES_BYTES)
@@ -152,19 +180,17 @@ class GroupQueries(QueryEngine):
                 styles=Styles(*session.styles) if session.styles else None,
             )
             with context.use(statement), enforcing(statement.cancellation):
-                last = run_within(
-                    Budget(request.budget_bytes) if request.budget_bytes else None,
-                    partial(self._stream, definition, request, rows, give),
-                )
+                budget = Budget(request.budget_bytes) if request.budget_bytes else None
+                result = run_within(budget, partial(work, definition, rows))
             reads = reads_of(core)
             if reads and not names_tenant(definition.query.plan, catalog):  # tenants must not conflict with others
                 reads = _widened(reads, definition.tables, request.row_counts)
         finally:
             core.rollback()
-        give(replace(last, is_last=True, reads=reads))
+        return result, reads
 
     def _stream(
-        self, definition: _Definition, request: Start, rows: RowTransaction, give: Callable[[Answer], None]
+        self, request: Start, give: Callable[[Answer], None], definition: _Definition, rows: RowTransaction
     ) -> Answer:
         """Gives all pieces but the last, which it returns."""
 
@@ -181,12 +207,15 @@ class GroupQueries(QueryEngine):
                 piece.append(data)
             return Answer(piece, isinstance(result, VectorResult))
 
-        # All that an executor needs of a session for a portable plan.
-        settings = SimpleNamespace(only_executor="row" if request.is_exact else None)
-        session = SimpleNamespace(engine=self, name="", cancellation=context.current().cancellation, settings=settings)
         query = definition.limited if request.is_exact and not request.lease_s else definition.query
-        executor = QueryExecutor(cast("SessionState", session), self._prepared)
+        executor = self._executor("row" if request.is_exact else None)
         return executor.stream(query, rows, list(definition.parameters(request.parameters)), in_pieces)
+
+    def _executor(self, only: str | None) -> QueryExecutor:
+        """Returns an executor with all that it needs of a session for a portable plan."""
+        settings = SimpleNamespace(only_executor=only)
+        session = SimpleNamespace(engine=self, name="", cancellation=context.current().cancellation, settings=settings)
+        return QueryExecutor(cast("SessionState", session), self._prepared)
 
 
 def _widened(reads: bytes, tables: Sequence[Table], row_counts: Sequence[float]) -> bytes:

@@ -2,6 +2,8 @@
 
     Start  ->  Answer with the first piece of rows, or none yet
     Build  ->  the same for a round of an index's build, which has one piece
+    Change ->  the same for an UPDATE or DELETE: its first piece is a Changed, and its last follows Stage
+    Stage  ->  an Answer without rows
     Next   ->  Answer with the next piece, or none yet           until one is the last
     Stop
     Sample ->  Sampled                                           for the planner; it has no run
@@ -79,7 +81,30 @@ class Build(Struct, frozen=True, array_like=True, tag=4):
     start: bytes  # the whole key of the first row
 
 
-Request = Start | Build | Next | Stop
+class Change(Struct, frozen=True, array_like=True, tag=5):
+    run: bytes
+    source: Start  # the query that gives the rows to change
+    statement: bytes  # in the catalog's codec, with the parameters of `source`
+    catalog_version: bytes
+
+
+class Changed(Struct, frozen=True, array_like=True):
+    """A group has changed its rows, in a transaction of its own node."""
+
+    token: bytes  # tells this run from another that a repeated request has begun
+    row_count: int
+    has_pieces: bool
+    root_reads: bytes  # a batch
+
+
+class Stage(Struct, frozen=True, array_like=True, tag=6):
+    run: bytes
+    token: bytes
+    name: bytes  # of the statement's transaction
+
+
+Opening = Start | Build | Change
+Request = Opening | Stage | Next | Stop
 
 
 class Declined(Exception):

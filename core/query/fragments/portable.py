@@ -18,7 +18,17 @@ from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, filtered
-from phantomdb.core.plans.facts import COMMON, CONTEXT, ROUTINE, SCORES, SUBQUERY, VOLATILE, facts, is_immutable_cast
+from phantomdb.core.plans.facts import (
+    COMMON,
+    CONTEXT,
+    ROUTINE,
+    SCORES,
+    SUBQUERY,
+    VOLATILE,
+    facts,
+    is_immutable_cast,
+    traits_of,
+)
 from phantomdb.core.plans.rewrite import outputs, walk, with_parts
 from phantomdb.core.query.planning.trips import is_for_one_group
 
@@ -58,7 +68,8 @@ def portable(
         assert isinstance(result, plan.Expression)
         return result
 
-    if facts(node).columns or facts(node).traits & (VOLATILE | SCORES):
+    traits = traits_of(node.change if isinstance(node, plan.Modify) else node)  # a Modify itself counts as volatile
+    if facts(node).columns or traits & (VOLATILE | SCORES):
         return None
     sent = changed(node)
     assert isinstance(sent, plan.Node)
@@ -72,6 +83,11 @@ def portable(
     ):
         return None
     return Portable(sent, inputs)
+
+
+def needs_no_session(expression: plan.Expression) -> bool:
+    """Whether a group computes an expression of a table's definition as the statement's node would."""
+    return not facts(expression).traits & (ROUTINE | SUBQUERY | VOLATILE) and all(map(_is_portable, walk(expression)))
 
 
 def _is_computed_before(value: plan.Expression) -> bool:

@@ -675,8 +675,9 @@ class Session(SessionState):
         if version is not None and rows.catalog.version != version:
             raise StalePlan
         rows.use_tables(used)
-        result = self.executor.execute(statement, rows, parameters, tag)
-        if writes or self.transaction_state.transaction is not None:  # afterwards: FOR UPDATE must be the first to read
+        is_alone = self.transaction_state.transaction is None
+        result = self.executor.execute(statement, rows, parameters, tag, is_last=is_alone)
+        if writes or not is_alone:  # afterwards: FOR UPDATE must be the first to read
             rows.fence_all(used, writes=writes)
         return result
 

@@ -18,7 +18,7 @@ from phantomdb.core._ext.sharding.batches import (
 )
 from phantomdb.core._ext.sharding.placement import Rule, divide
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.core.errors import LimitExceeded
+from phantomdb.core.errors import LimitExceeded, RetryableConflict
 from phantomdb.core.storage.sharding import moves
 from phantomdb.core.storage.sharding.messages import (
     HAS_INTENTS,
@@ -108,8 +108,10 @@ class Coordinated:
         self._flags = LOCKS_READS * locks_reads | VALIDATES_WRITES * (validates_writes or is_pessimistic)
         self._owners = owners
         self._held = {ROOT} if has_intents_here else set()
+        self._delegated = None
         if core.routed is not None:
             self._held |= core.routed.held
+            self._delegated = core.routed.delegated
 
     def is_for_engine(self, work: WorkByGroup) -> bool:
         """Returns whether the root's engine on this node can do the work by itself. After a change of rules the engine
@@ -154,7 +156,7 @@ class Coordinated:
     def commit(self) -> WorkByGroup:
         """Returns the work that commits the transaction."""
         reads, batch = self._division.reads(reads_of(self._core)), writes_of(self._core)
-        if batch is not None:
+        if batch is not None and self._delegated is None:
             writes = self._division.writes(batch)
             if all(size <= self._piece_bytes for group, (_, _, size) in writes.items() if group != ROOT):
                 return self._work(self._with_deleted_parents(reads, writes), writes, self._held)
@@ -176,18 +178,19 @@ class Coordinated:
     def large_commit(self) -> WorkByGroup:
         """Returns the work for a commit in pieces. Its parts are complete only when all pieces have been taken."""
         parts: dict[int, bytes] = {}
-        return WorkByGroup(self._snapshot, parts, (ROOT,), self.holder, self._pieces(parts))
+        return WorkByGroup(self._snapshot, parts, (ROOT,), self.holder, self._pieces(parts), None, self._delegated)
 
     def _pieces(self, parts: dict[int, bytes]) -> Iterator[dict[int, bytes]]:
         """Yields the pieces, and then fills `parts`.
 
         Range deletes come first, then the keys of tables in their order. The root's other keys, such as those of the
         catalog, take effect with the decision itself, and so do the gates of the root's tables."""
-        staged: set[int] = set()
+        delegated = set(self._delegated.groups if self._delegated else ())
+        staged = set(delegated)
         gates: set[bytes] = set()
         rest: list[bytes] = []
         reads = self._division.reads(reads_of(self._core))
-        root_reads = reads.pop(ROOT, _NO_SHARE)[0]
+        root_reads = reads.pop(ROOT, _NO_SHARE)[0] + (self._delegated.root_reads if self._delegated else b"")
         writes, batch, flags = SortedWrites(self._core), self._range_deletes(), 0
         while batch or not flags:
             batch, others = select(batch, TABLES + PLACED)
@@ -198,6 +201,8 @@ class Coordinated:
                     "outside of tables and collections; commit in smaller parts"
                 )
             shares = self._division.writes(batch)
+            if not delegated.isdisjoint(shares):  # a group must get all its writes in the order of their keys
+                raise RetryableConflict("a transaction has written to a group after that has staged its own pieces")
             for start, stop in spans(shares.get(ROOT, _NO_SHARE)[0]):
                 gates.update(
                     gate_key(TABLES + number.to_bytes(4, "big"))

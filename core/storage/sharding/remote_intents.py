@@ -10,7 +10,7 @@ from phantomdb.core._ext.sharding.batches import encode_locks, encode_range, sel
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import NotLeader, RetryableConflict
 from phantomdb.core.storage.sharding.messages import decode_part
-from phantomdb.core.storage.sharding.router import ROOT, LedGroup, Return, Router, Step, WorkByGroup
+from phantomdb.core.storage.sharding.router import ROOT, Delegated, LedGroup, Return, Router, Step, WorkByGroup
 from phantomdb.core.storage.sharding.rules import TABLES
 from phantomdb.core.storage.term import LOST
 
@@ -39,6 +39,7 @@ class RemoteIntents:
         self._saved = 0
         self._is_released_later = False
         self.unchanged: set[tuple[bytes, int]] = set()  # locks whose keys were still as in its snapshot
+        self.delegated: Delegated | None = None  # its pieces hold intents too, until a commit takes them over
 
     def validate_and_lock(self, work: WorkByGroup) -> int:
         """Calls Router.validate_and_lock() for one piece of a statement, and notes where the transaction has intents
@@ -140,6 +141,8 @@ class RemoteIntents:
 
     def release(self) -> None:
         """Releases all intents. The engine calls this at the end of the transaction, in any thread."""
+        if self.delegated is not None:
+            self._router.abandon(self.delegated)
         if self.asked and not self._is_released_later:
             self._router.release(self._holder, sorted(self.asked))
 

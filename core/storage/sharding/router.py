@@ -26,6 +26,14 @@ ALL_HASH_SLOTS: Final = (1 << HASH_SLOT_COUNT) - 1
 MOVES = 8  # how often work is divided again because hash slots have moved
 
 
+class Delegated(Struct, frozen=True):
+    """The pieces of a large transaction that the nodes of its groups stage, in place of its coordinator."""
+
+    name: bytes  # from Router.delegate()
+    groups: tuple[int, ...]
+    root_reads: bytes  # a batch: what those nodes have read in the root
+
+
 class WorkByGroup(Struct, frozen=True):
     """A transaction, or one of its statements, divided by group. A part is bytes for that group's Participant.
 
@@ -34,7 +42,7 @@ class WorkByGroup(Struct, frozen=True):
 
     A large transaction has `pieces`. Each mapping goes to Participant.stage() of its groups, ROOT included, and is
     answered before the next is sent. Then `parts` are prepared and committed as usual, with ROOT as the primary. Every
-    group that got a piece must resolve its intents, ROOT too.
+    group that got a piece must resolve its intents, ROOT too. The same holds for the pieces that were `delegated`.
 
     `unlocked` is a part with the reads of the root that no intent protects (RemoteIntents.unlocked_reads())."""
 
@@ -44,6 +52,7 @@ class WorkByGroup(Struct, frozen=True):
     holder: int = 0  # its number, if it has intents
     pieces: Iterator[Mapping[int, bytes]] | None = None
     unlocked: Part | None = None
+    delegated: Delegated | None = None
 
     def root_part(self, primary: int) -> bytes | None:
         """Returns the reads of the root that the primary has to validate beside its own part."""
@@ -144,6 +153,15 @@ class Router(Protocol):
     def commit(self, work: WorkByGroup) -> int:
         """Commits, and returns the timestamp. If it raises RetryableConflict, the transaction is certainly not
         committed."""
+
+    def delegate(self, snapshot: int) -> bytes:
+        """Returns the name of a new large transaction. This node vouches for it until commit() or abandon()."""
+
+    def stage(self, name: bytes, group: int, part: bytes) -> None:
+        """Calls Participant.stage() for a transaction that some node has delegated."""
+
+    def abandon(self, delegated: Delegated) -> None:
+        """Discards the pieces of a transaction that has not come to commit(). It neither blocks nor raises."""
 
     def release(self, holder: int, groups: Sequence[int]) -> None:
         """Calls Participant.release() in these groups, at the end of a transaction. It neither blocks nor raises."""

@@ -260,11 +260,13 @@ class Routing:
 
     def _commit(self, work: WorkByGroup, core: TransactionCore) -> int | None:
         work.count_trips(min(len(work.parts.keys() - {ROOT} | {*work.written}), 2))  # a prepare, and the commit
+        if core.routed is not None:
+            core.routed.delegated = None
         try:
             try:
                 return self.router.commit(self._with_unlocked_reads(work, core))
             except HashSlotsMoved:
-                if work.holder:  # its prepares have ended its intents
+                if work.holder or work.delegated:  # its prepares have ended its intents, or its pieces are gone
                     raise
                 return again(lambda: self.router.commit(self.work_of(core)))
         except HashSlotsMoved:

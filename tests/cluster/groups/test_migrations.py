@@ -8,9 +8,12 @@ from contextlib import suppress
 
 import pytest
 
+from phantomdb.cluster.transactions.router import ClusterRouter
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import UniqueViolation
+from phantomdb.core.query.fragments import changes
 from phantomdb.core.query.fragments.definitions import FragmentWork
+from phantomdb.core.query.rows import executor
 from phantomdb.core.storage.sharding import moves
 from phantomdb.core.storage.sharding.copier import Copier
 from phantomdb.core.tables import sharding, work
@@ -41,6 +44,41 @@ def test_all_nodes_build_an_index_for_the_groups_that_they_lead(
         with pytest.raises(UniqueViolation):
             db.sql("CREATE UNIQUE INDEX ON account (money)")
         assert db.verify()["index_entries"] == ACCOUNTS - 10
+
+
+def test_a_change_in_the_groups_takes_effect_once_although_a_node_is_lost_while_it_stages(
+    three: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def noted(router: ClusterRouter, name: bytes, group: int, part: bytes) -> None:
+        stage(router, name, group, part)
+        has_staged.set()
+        may_go_on.wait()
+
+    stage, has_staged, may_go_on = ClusterRouter.stage, threading.Event(), threading.Event()
+    monkeypatch.setattr(ClusterRouter, "stage", noted)
+    monkeypatch.setattr(changes, "LEAST_ROWS", 10)
+    monkeypatch.setattr(executor, "MOST_COST", 10.0)  # of a direct run
+    three.sharded_accounts()
+    eventually(three.leaders_are_as_mapped)
+    leader = status(three.any)["leader"]
+    lost = leader % 3 + 1
+    with three.connect(leader) as db, ThreadPoolExecutor(1) as threads:
+        db.sql("ANALYZE")
+        may_go_on.set()
+        while not has_staged.is_set():  # a leader may change, and the groups then decline
+            assert db.sql("UPDATE account SET money = 50").row_count == ACCOUNTS
+        may_go_on.clear()
+        has_staged.clear()
+        updated = threads.submit(db.sql, "UPDATE account SET money = money + 50")
+        try:
+            eventually(lambda: has_staged.is_set() or updated.done())
+            three.stop(lost)
+        finally:
+            may_go_on.set()
+        assert updated.result().row_count == ACCOUNTS
+        assert db.sql("SELECT min(money), max(money) FROM account").fetchall() == [(100, 100)]
+    three.start(lost)
+    eventually(three.is_whole)
 
 
 def test_the_next_leader_finishes_a_move_with_all_writes(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
