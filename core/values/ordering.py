@@ -152,7 +152,9 @@ def equated_by(type_: Type) -> Key | None:
 
 def row_key(types: Sequence[Type]) -> Callable[[Sequence[object]], tuple[object, ...]]:
     """A function from a row to a hashable key of its first values, for which NULLs are equal."""
-    functions = [_hashing(equated_by(type_)) for type_ in types]
+    functions, count = [_hashing(equated_by(type_)) for type_ in types], len(types)
+    if not any(functions):
+        return lambda row: tuple(row[:count])
 
     def key(row: Sequence[object]) -> tuple[object, ...]:
         return tuple(

@@ -221,7 +221,8 @@ class PreparedQuery(PreparedRun):
 
     def pausing_plan(self, core: TransactionCore) -> RowPlan | None:
         """The plan for a run that pauses (rows/paused.py). None: the rows are few, or have to be computed at once."""
-        if (row_plan := self.row_plan(core)) is not None and row_plan.estimated_rows < PAUSING_ROWS:
+        row_plan = self.row_plan(core)
+        if row_plan is not None and row_plan.estimated_rows < PAUSING_ROWS and not row_plan.is_optimistic:
             return None
         if not (planned := self._pausing):
             from phantomdb.core.query.rows import executor

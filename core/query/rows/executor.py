@@ -31,6 +31,7 @@ from phantomdb.core._ext.rows.runs.plans import PlanRun
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import FeatureNotSupported, StatementTooComplex
+from phantomdb.core.functions.properties import ARITHMETIC, COMPARING, Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, filtered
 from phantomdb.core.plans.facts import (
@@ -41,11 +42,13 @@ from phantomdb.core.plans.facts import (
     JOINS,
     LOCKS,
     MODIFIES,
+    PARAMETER,
     RECORD,
     SCANS,
     SCORES,
     SUBQUERY,
     VOLATILE,
+    WINDOW,
     WRITES,
     facts,
     traits_of,
@@ -83,6 +86,7 @@ Program = tuple[RowProgram, EvaluationContext]
 # to plan each. The limit grows by a share of the tables' rows, since that executor reads all of them.
 MOST_COST = 4000.0
 TABLE_SHARE = 0.02
+PRINTING_COST = 16_000.0  # on top, if each run has to print the query anew, and DuckDB to parse and bind it
 MOST_REJECTED = 10_000  # rows that plain comparisons drop while DuckDB would plan; they come on top
 MEMBER_SHARE = 0.3  # on top, if it reads members of jsonb: DuckDB calls us for each batch of the table's rows
 CALLBACK_COST = 10.0  # on top, for each row of the result and each call in it for which DuckDB has to ask us
@@ -100,6 +104,13 @@ MOST_ALTERNATIVES = 32  # second ways to run a node in one query, which could ot
 MOST_STACKED = 32  # times in one query that a join gets the conditions of more than one join around it
 MOST_IDLE = 16  # programs that paused runs leave to a plan, however many cursors have been open
 FILTER_FRACTION = 0.3  # of the rows, assumed for a condition without statistics
+# The operations that cost a row about as much as the estimates say.
+_AS_COUNTED = {
+    *COMPARING,
+    *ARITHMETIC,
+    *(Operation.AND, Operation.OR, Operation.NOT, Operation.IS_NULL, Operation.IS_NOT_NULL, Operation.COALESCE),
+    *(Operation.COUNT, Operation.SUM, Operation.AVERAGE),
+}
 
 
 class RowPlan(PlanRun):
@@ -110,6 +121,7 @@ class RowPlan(PlanRun):
         self.needs_rows = preparer.needs_rows
         self._idle = [self._program()]
         self.estimated_rows, self.cost = root.rows, root.cost + root.once
+        self.is_optimistic = preparer.is_optimistic  # these two hold only for runs that do not give up
         self._expected = OVERRUN_FACTOR * self.cost
         self.read_limit = read_limit
         # takes the place of read_limit once a run has given up
@@ -186,6 +198,7 @@ def prepare(
         most = most_cost(preparer.table_statistics.values())
         if root.cost + root.once > most:
             most += _cost_of_slow_parts(preparer, root) + _cost_of_callbacks(query.plan, root.rows)
+            most += 0.0 if preparer.has_guessed else _cost_of_printing(query.plan)
         if root.pair_cost > most and not is_forced and (row_plan := _without_pairs(preparer, root)) is not None:
             return row_plan
         if (
@@ -228,6 +241,16 @@ def _cost_of_slow_parts(preparer: _Preparer, root: PhysicalNode) -> float:
     rows = sum(statistics.row_count for table, statistics in preparer.table_statistics.items() if table in tables)
     set_count = sum(isinstance(part, plan.SetOperation) for part in parts)
     return SET_COST * set_count**2 + MEMBER_SHARE * rows + spill_cost(preparer, root)
+
+
+def _cost_of_printing(node: plan.Node) -> float:
+    """What the vector executor spends on a query whose text depends on its run. Estimates count any call as one
+    comparison, so this is left out where a window or a function of the rows may cost the row executor more."""
+    traits = facts(node).traits
+    if not traits & (PARAMETER | CONTEXT | VOLATILE) or traits & WINDOW:
+        return 0.0
+    calls = (part for part in walk(node) if isinstance(part, plan.Call | plan.AggregateCall))
+    return 0.0 if any(call.operation not in _AS_COUNTED and facts(call).columns for call in calls) else PRINTING_COST
 
 
 def _cost_of_callbacks(node: plan.Node, row_count: float) -> float:

@@ -32,6 +32,7 @@ from phantomdb.core.query.copies.reading import CopyReading
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.digits import Source
 from phantomdb.core.query.result import Row
+from phantomdb.core.query.rows.executor import most_cost
 from phantomdb.core.query.vector.arrow.rows import scanned_table
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream
 from phantomdb.core.query.vector.table_reading import TableReading, projection_of, sources_of
@@ -44,6 +45,7 @@ from phantomdb.core.tables.rows import RowTransaction
 if TYPE_CHECKING:
     import pyarrow as pa
 
+    from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.fast.prepared import PreparedQueries
     from phantomdb.core.query.fragments.row_sets import RowSet
     from phantomdb.core.query.planning.statistics import PlannerStatistics
@@ -111,7 +113,8 @@ class TransactionSource:
             raise UndefinedTable(f'relation "{name}" did not exist at that moment', table=name)
         layout = rows.layout(node.table)
         part = self._part(node, layout, conditions) if conditions else None
-        if part is not None and part.rows is not None and (selected := self._selected(part.rows, rows)) is not None:
+        selected = None if part is None or part.rows is None else self._selected(part.rows, rows, layout.table)
+        if part is not None and selected is not None:
             index = part.access.index
             self.ways.append(Way(node, "rows by the primary key" if index is None else f"rows by index {index.name}"))
             return scanned_table([item.column.type for item in node.columns], selected, scaled)
@@ -230,9 +233,12 @@ class TransactionSource:
 
         return self.prepared.derived(node, make)
 
-    def _selected(self, query: plan.Query, rows: RowTransaction) -> list[Row] | None:
-        """The rows that a key or an index selects; None if there are too many."""
+    def _selected(self, query: plan.Query, rows: RowTransaction, table: Table) -> list[Row] | None:
+        """The rows that a key or an index selects; None if there are too many to convert them one by one."""
         prepared = self.prepared.of(query, rows.catalog).without_fragments()
+        row_plan = prepared.row_plan(rows.transaction.core)
+        if row_plan is not None and row_plan.estimated_rows > most_cost([self.engine.statistics.of(table)]):
+            return None
         selected: list[Row] | None = prepared.rows(rows.transaction.core, self._parameters, rows, None, self._check)
         return selected
 

@@ -111,7 +111,7 @@ def open_cursor(frame: Frame, variable: Variable, query: Callable[[Frame], Opene
         table=table,
         rows=session.transaction_state.rows,
     )
-    cursor.text, cursor.declared = text, row.composite
+    cursor.text, cursor.declared = text, lambda: row.composite
     if name is None and variable.is_constant:
         raise ConstantAssigned(f'variable "{variable.name}" is declared CONSTANT')
     if name is None:

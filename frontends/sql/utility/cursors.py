@@ -10,7 +10,7 @@ holds. WITH HOLD always does, and keeps them after the transaction.
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime
 from functools import cached_property, partial
 from itertools import pairwise
@@ -42,6 +42,7 @@ from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of, with_condition
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.sql.plan_cache import BoundStatement
@@ -70,7 +71,7 @@ class Cursor:
         self.is_binary = False  # whether a simple query of the protocol gets binary values
         self.is_in_loop = False  # of a FOR in PL/pgSQL, which goes on after a COMMIT in its body
         self.names, self.types = stream.names, stream.types
-        self.declared: Composite | None = None  # the declared types of those columns, if the query's plan is known
+        self.declared: Callable[[], Composite | None] = lambda: None  # finds the declared types of those columns
         self._rows = stream if isinstance(stream, LazyRows) else StoredRows(stream, workspace)
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
@@ -92,9 +93,9 @@ class Cursor:
     def row_type(self) -> Type:
         """The type of a record into which a row is fetched."""
         names, types = self.columns
-        if self.declared is None:
+        if (declared := self.declared()) is None:
             return undeclared(record(names, types))
-        return record(names, self.declared.types[: len(names)])
+        return record(names, declared.types[: len(names)])
 
     def fetch(self, numbers: range) -> list[Row]:
         """Returns the rows that move() has named."""
@@ -205,12 +206,16 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
     )
     cursor = sql.stream(query, new_cursor, parameters) if begun is None else new_cursor(begun)
     has_modifiers = any(type_.innermost.has_modifiers for type_ in cursor.types)
-    if has_modifiers and query.kind == "SelectStmt" and not may_change_modifiers(query.node):
-        cursor.declared = declared_row(sql.bind(query, parameters).statement, sql.names().catalog.view_types).composite
+    if has_modifiers and query.kind == "SelectStmt":
+        cursor.declared = partial(_declared, query.node, sql.bind(query, parameters), sql.names().catalog)
     cursor.is_binary, cursor.text = bool(options & _BINARY), query.text.rstrip()
     if session.in_transaction or cursor.outlives(is_committed=True):
         session.cursors[name] = cursor
     return cursor
+
+
+def _declared(query: pg.Node, bound: BoundStatement, catalog: Catalog) -> Composite | None:
+    return None if may_change_modifiers(query) else declared_row(bound.statement, catalog.view_types).composite
 
 
 def _paused(sql: BaseSqlSession, query: Statement, parameters: Parameters) -> LazyRows | Result | None:

@@ -64,6 +64,18 @@ def test_members_of_jsonb_keep_a_query_in_the_row_executor_for_more_rows():
         assert "Executor: vector" in explained(db, "SELECT id FROM event WHERE data ->> 'a' = '3'")
 
 
+@pytest.mark.parametrize(
+    ("value", "executor"),
+    [("sum(n + day)", "rows"), ("max(lower(kind))", "vector"), ("rank() OVER (ORDER BY n)", "vector")],
+)
+def test_a_plain_query_with_parameters_stays_in_the_row_executor_for_more_rows(db, value, executor):
+    query = f"SELECT {value} FROM job WHERE id BETWEEN "
+    assert "Executor: vector" in explained(db, query + "5 AND 8005")
+    plan = explained(db, f"ANALYZE {query} $1 AND $1 + 8000", 5)
+    assert f"Executor: {executor}" in plan
+    assert "rows by the primary key" not in plan  # DuckDB would get so many too slowly that way
+
+
 def test_a_join_with_an_equality_is_left_to_duckdb(db):
     query = "SELECT count(*) FROM job j JOIN job c ON c.parents @> ARRAY[j.id] AND c.n = j.n"
     assert "Executor: vector" in explained(db, query)

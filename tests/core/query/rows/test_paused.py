@@ -241,6 +241,12 @@ def test_rare_first_rows_leave_the_query_to_the_vector_executor(sql: SqlSession)
     assert not is_lazy(sql) and len(sql.execute("FETCH ALL FROM c")) == 100
 
 
+def test_a_range_that_only_the_run_knows_is_read_as_it_is_fetched(sql: SqlSession) -> None:
+    sql.execute("INSERT INTO item SELECT generate_series(10001, 110000); ANALYZE item; BEGIN")
+    sql.execute("DECLARE c CURSOR FOR SELECT id FROM item WHERE id >= $1 ORDER BY id", [7])
+    assert is_lazy(sql) and sql.execute("FETCH 2 FROM c").fetchall() == [(7,), (8,)]
+
+
 def test_where_current_of_follows_a_lazy_cursor(sql: SqlSession) -> None:
     sql.execute("BEGIN; DECLARE c CURSOR FOR SELECT n FROM item ORDER BY id")
     for way in ("FETCH 50", "FETCH 1", "MOVE 1500", "FETCH 1200"):
