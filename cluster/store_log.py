@@ -40,6 +40,7 @@ class StoreLog(LogPositions):
     def __init__(self, store: LocalStore) -> None:
         self._mutex = threading.Lock()
         self.before_leading: Callable[[LocalStore], object] | None = None  # while it still refuses commits
+        self.expects_claims = False  # for the lock table of each term
         self.on_refusal: Callable[[StorageError], object] = lambda _error: None  # before each LogFull
         self._take(store)
 
@@ -119,7 +120,7 @@ class StoreLog(LogPositions):
             raise self._refused(error) from error
         if not self.store.term.leads:  # else the mark only changes the members
             self.store.term.end()
-            self.store.term = Term(first_ts=index - 1, locks=LeadingTable())
+            self.store.term = Term(first_ts=index - 1, locks=LeadingTable(expects_claims=self.expects_claims))
         return before, index
 
     def follow(self) -> None:

@@ -13,7 +13,7 @@ from typing import Any
 from weakref import WeakValueDictionary
 
 from phantomdb.cluster.locks import messages
-from phantomdb.cluster.locks.leading_table import LeadingTable, is_strong
+from phantomdb.cluster.locks.leading_table import LeadingTable
 from phantomdb.cluster.locks.messages import Acquire, Enter, OfOwner, Release, Who
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import DatabaseClosed, TransactionClosed
@@ -82,7 +82,7 @@ class GrantedLocks:
 
         with self.mutex:
             owner = self._described(request)
-            if not is_strong(*lock) and ((is_granted := take(0.0)) or request.timeout_s <= 0):
+            if not table.awaits_nodes(*lock) and ((is_granted := take(0.0)) or request.timeout_s <= 0):
                 self._forget_if_idle(request.owner)
                 return is_granted
             return self._waiting(request.owner, partial(take, request.timeout_s))

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from math import inf
 
 from phantomdb.core.storage.locks import LockTable, Mode, Owner, Target
-from phantomdb.core.storage.locks.table import timed_out
+from phantomdb.core.storage.locks.table import CHECK_S, timed_out
+from phantomdb.core.storage.sharding.router import WouldBlock
+from phantomdb.core.support import stopping
 
 ANSWER_S = 5.0  # the time that followers get to name their weak locks, even for a request that must not wait
 
@@ -18,14 +23,29 @@ def is_strong(target: Target, mode: Mode) -> bool:
 
 class LeadingTable(LockTable):
     """A lock table that collects the followers' weak locks before it grants a strong one. That waits for other nodes,
-    so the node's loop must not request a strong lock."""
+    so the node's loop must not request a strong lock. If it `expects_claims`, requests for advisory locks wait for
+    end_claims()."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, expects_claims: bool = False) -> None:
         super().__init__()
+        self._has_claims = threading.Event()
+        if not expects_claims:
+            self.end_claims()
         self.collect: Callable[[int, float], bool] | None = (
             None  # WeakLockCollector.collect(), once there are followers
         )
         self._coming: dict[object, int] = {}  # the relations of strong requests that may not be counted yet
+
+    def end_claims(self) -> None:
+        self._has_claims.set()
+
+    def close(self) -> None:
+        super().close()
+        self.end_claims()
+
+    def awaits_nodes(self, target: Target, mode: Mode) -> bool:
+        """Return whether even try_acquire() may wait."""
+        return is_strong(target, mode) or (target[0] == "advisory" and not self._has_claims.is_set())
 
     def strong_relations(self) -> set[int]:
         """Return the relations on which followers must ask for weak locks. No request is missed, since a request leaves
@@ -50,6 +70,9 @@ class LeadingTable(LockTable):
     def _collected(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> Iterator[bool]:
         """Collect the followers' weak locks for a request. Yields whether the table now knows all locks that may
         conflict with the request."""
+        if target[0] == "advisory" and not self._has_claims.is_set():
+            yield self._await_claims(timeout_s or inf)
+            return
         relation, request = target[1], object()
         if not (is_strong(target, mode) and isinstance(relation, int)) or (target, mode) in owner.held:
             yield True
@@ -59,3 +82,12 @@ class LeadingTable(LockTable):
             yield self.collect is None or self.collect(relation, max(timeout_s, ANSWER_S))
         finally:
             del self._coming[request]
+
+    def _await_claims(self, timeout_s: float) -> bool:
+        if not stopping.thread.may_wait:
+            raise WouldBlock
+        deadline = time.monotonic() + timeout_s
+        with stopping.waiting():
+            while not self._has_claims.wait(min(CHECK_S, timeout_s)) and time.monotonic() < deadline:
+                stopping.check()
+        return self._has_claims.is_set()

@@ -10,6 +10,7 @@ from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.storage.locks import Mode, Target
 
 LEASE_S = 1.0  # after an answered request, the session's locks last at least so long
+CLAIM_TIMEOUTS = 7  # of elections, for which a node tries to claim its sessions' advisory locks
 
 
 class Begun(Struct, array_like=True, gc=False):
@@ -17,6 +18,7 @@ class Begun(Struct, array_like=True, gc=False):
 
     term: int  # the leader's Raft term
     strong: dict[int, int]  # by relation: counts as that many STRONG requests
+    has_resumed: bool = False  # the session has the locks and the token of its Resume
 
 
 class OfOwner(Struct, array_like=True, gc=False):
@@ -49,6 +51,14 @@ class Release(OfOwner, array_like=True, gc=False):
     locks: list[tuple[Target, Mode]] | None  # None: all
 
 
+class Resume(Struct, array_like=True, gc=False):
+    """Takes the place of BEGIN for a node that claims locks."""
+
+    session: int
+    token: int
+    locks: list[tuple[Who, Target, Mode]]
+
+
 class Strong(Struct, array_like=True, gc=False):
     session: int
     relation: int
@@ -60,6 +70,8 @@ class Weak(Struct, array_like=True, gc=False):
 
 
 BEGIN = Method("locks.begin", int, Begun, timeout_s=1.0)
+RESUME = Method("locks.resume", Resume, Begun, timeout_s=1.0)
+KEEP = Method("locks.keep", int, bool, timeout_s=inf)  # makes the session's number the token of its node
 RENEW = Method("locks.renew", int, bool)
 ENTER = Method("locks.enter", Enter, bool)
 ACQUIRE = Method("locks.acquire", Acquire, bool, timeout_s=inf)

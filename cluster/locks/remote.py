@@ -3,24 +3,28 @@
 from __future__ import annotations
 
 import os
+import threading
+from contextlib import suppress
 from typing import TYPE_CHECKING
+from weakref import WeakSet
 
 from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.link import Link
-from phantomdb.cluster.locks.messages import Strong, Weak, Who
-from phantomdb.cluster.locks.remote_table import RemoteTable
-from phantomdb.cluster.members import node_of
+from phantomdb.cluster.locks.messages import CLAIM_TIMEOUTS, Release, Resume, Strong, Weak, Who
+from phantomdb.cluster.locks.remote_table import Lock, RemoteTable
+from phantomdb.cluster.members import FORMAT_OF_CLAIMS, node_of
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.sequences import LeaderCounters
 from phantomdb.cluster.transactions.requests import NoAnswer
-from phantomdb.core.errors import NotLeader
-from phantomdb.core.storage.locks import Mode
+from phantomdb.core.errors import NotLeader, PhantomError
+from phantomdb.core.storage.locks import LockTable, Mode
 from phantomdb.core.storage.term import Term
 
 if TYPE_CHECKING:
     from phantomdb.cluster.replica import LocalReplica
     from phantomdb.cluster.transactions.service import Transactions
     from phantomdb.cluster.transactions.tasks import Future
+    from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 
 LOOK_S = 0.04  # between two looks whether the leader is still the same; less than a tick of the node
 
@@ -38,6 +42,9 @@ class RemoteTerm(Term):
         self.lease = self.link.lease  # for FollowerLeases
         self.locks = self.table = RemoteTable(self.link)
         self.ask_leader_to_count = LeaderCounters(transactions, leader)
+        self.token = 0  # with which this node can claim its sessions' advisory locks (claims.py); 0: it has none
+        self._claimants: WeakSet[AdvisoryHolder] = WeakSet()
+        self._listing = threading.Lock()  # guards these
 
     def require(self) -> None:
         if self.is_over or self._root.raft.term != self.number:  # it may take a moment to end
@@ -47,6 +54,26 @@ class RemoteTerm(Term):
     def catch_up(self) -> None:
         self._transactions.catch_up()
 
+    def add_claimant(self, holder: AdvisoryHolder) -> bool:
+        if not self.token:
+            if self._root.raft.members.format < FORMAT_OF_CLAIMS or not self.link.ask(messages.KEEP, self.link.session):
+                return False
+            self.token = self.link.session
+        with self._listing:
+            self._claimants.add(holder)
+        return True
+
+    def claimed(self) -> dict[AdvisoryHolder, list[Lock]]:
+        """End the term, and return the locks that its sessions claim. They may release some of these, but take none."""
+        self.end()
+        with self._listing:
+            holders = list(self._claimants)
+        return {holder: locks for holder in holders if (locks := holder.claimed(self))}
+
+    def give_up_claims(self) -> None:
+        for holder in self.claimed():
+            holder.give_up(self)
+
 
 class LockClient:
     """Opens sessions with the leader, and gives the follower's store a RemoteTerm for each."""
@@ -55,6 +82,7 @@ class LockClient:
         self._transactions, self._root = transactions, root
         self._opening: Future[None] | None = None
         self._newest: RemoteTerm | None = None  # it may still be opening
+        self._last: RemoteTerm | None = None  # that the store has had, until the next term has taken up its claims
         transactions.on_lost(self._lose)
         transactions.serve(messages.STRONG, self._strong)
         transactions.serve(messages.WEAK, self._weak)
@@ -94,18 +122,51 @@ class LockClient:
         if leader in (0, agent.host.number):
             raise NotLeader
         term = self._newest = RemoteTerm(self._transactions, leader)
-        begun = await agent.requests.ask(leader, messages.BEGIN, term.link.session)
+        last, session = self._last, term.link.session
+        if last and (claimed := last.claimed()):
+            locks = [
+                (Who(session, id(one.owner), 0, one.owner.age, one.owner.pid), *lock)
+                for one, its_locks in claimed.items()
+                for lock in its_locks
+            ]
+            begun = await agent.requests.ask(leader, messages.RESUME, Resume(session, last.token, locks))
+        else:
+            claimed, begun = {}, await agent.requests.ask(leader, messages.BEGIN, session)
         term.number = begun.term
         term.table.count_strong(begun.strong, 1)
         await agent.grants.take()  # no transaction of this term may miss an earlier term's
         if store is self._root.store and store.term.is_over and self._is_current(term):
-            store.term = term
+            if last and begun.has_resumed:
+                term.token = last.token
+                for holder, asked in claimed.items():
+                    if released := {*asked} - {*holder.move(last, term, term.table.grant)}:
+                        term.link.tell(messages.RELEASE, Release(session, id(holder.owner), list(released)))
+            elif last:
+                last.give_up_claims()
+            store.term = self._last = term
             agent.tasks.start(self._watch(term))
 
+    def resume_as_leader(self, term: Term, table: LockTable, token: int) -> None:
+        """Called when this node has been elected. `token` is the one that the root has for it."""
+        last, self._last = self._last, None
+        if last is not None:
+            for holder in last.claimed() if last.token == token else ():
+                holder.move(last, term, table.grant)
+            last.give_up_claims()
+
     async def _watch(self, term: RemoteTerm) -> None:
+        """End the term with its leader's. If it has a token, begin the next without waiting for a client's call: the
+        leader waits for this node, even if that has nothing to claim."""
+        tasks = self._transactions.agent.tasks
         while self._is_current(term):
-            await self._transactions.agent.tasks.sleep(LOOK_S)
+            await tasks.sleep(LOOK_S)
         term.end()
+        if term.token:
+            tasks.sleep(CLAIM_TIMEOUTS * self._root.raft.settings.election_min_s).then(lambda _: term.give_up_claims())
+        while term.token and self._last is term:
+            with suppress(PhantomError):
+                await self._opened()
+            await tasks.sleep(LOOK_S)
 
     def _lose(self, node: int) -> None:
         if isinstance(term := self._root.store.term, RemoteTerm) and term.link.leader == node:

@@ -119,8 +119,18 @@ class RemoteTable:
         finally:
             self._forget_if_idle(owner)
         if target[0] in _GUARDS:
-            self._link.term.catch_up()
+            try:
+                self._link.term.catch_up()
+            except BaseException:  # the caller must not be left with a lock that it knows nothing of
+                self.release(owner, [lock])
+                raise
         return True
+
+    def grant(self, owner: Owner, target: Target, mode: Mode) -> None:
+        """Enter a lock that the leader has granted with the session."""
+        record = self._record(owner)
+        owner.held[target, mode], record.is_known = next(serials), True
+        record.sent.add((target, mode))
 
     def wait_for(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> None:
         if target[0] == "transaction" and isinstance(target[1], int):

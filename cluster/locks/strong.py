@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.locks import messages
-from phantomdb.cluster.locks.messages import Begun, Strong, Weak, Who
+from phantomdb.cluster.locks.messages import Begun, Resume, Strong, Weak, Who
 from phantomdb.cluster.locks.sessions import Session, Sessions
 from phantomdb.cluster.transactions.requests import NoAnswer, report
 from phantomdb.core.errors import PhantomError
@@ -31,6 +31,7 @@ class WeakLockCollector:
         self._transactions, self._agent, self._sessions = transactions, transactions.agent, sessions
         self._watched: set[Session] = set()
         transactions.serve(messages.BEGIN, self._begin)
+        transactions.serve(messages.RESUME, lambda node, claim: self._begin(node, claim.session, claim))
 
     def collect(self, relation: int, timeout_s: float) -> bool:
         """Enter the followers' weak locks on the relation into the lock table. Return False if a follower has not
@@ -41,12 +42,12 @@ class WeakLockCollector:
             return False
         return True
 
-    async def _begin(self, node: int, number: int) -> Begun:
-        session = self._sessions.open(node, number)
+    async def _begin(self, node: int, number: int, claim: Resume | None = None) -> Begun:
+        session = self._sessions.open(node, number, claim)
         session.table.collect = self.collect  # first, so that no request passes unseen
         strong = session.begin()
         self._watch(session)
-        return Begun(session.consensus_term, strong)
+        return Begun(session.consensus_term, strong, session.has_resumed)
 
     async def _collect(self, relation: int) -> None:
         for answer in [self._agent.tasks.start(self._ask(session, relation)) for session in self._sessions.all()]:

@@ -13,10 +13,13 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from typing import Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.locks import Locks, LockTable
+
+if TYPE_CHECKING:
+    from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 
 LOST = (
     "the transaction's locks were lost, as a leader has changed or a node of the cluster was lost, and nothing of "
@@ -60,6 +63,10 @@ class Term:
 
     def catch_up(self) -> None:
         """Waits until a new snapshot sees all that was committed before. A leader has nothing to do for that."""
+
+    def add_claimant(self, holder: AdvisoryHolder) -> bool:
+        """Returns whether the holder's locks will be claimed in the next term. A leader's are not. Raises NotLeader."""
+        return False
 
     def part(self, kind: Callable[[], P]) -> P:
         """The term's one object of this kind, created on first use. Raises NotLeader if the term is over."""

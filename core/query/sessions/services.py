@@ -169,6 +169,8 @@ class SessionLocks(Struct, eq=False):
         target, mode = self._lock(numbers, is_shared)
         owner = transaction.holder if is_local else session.advisory_holder.owner
         owner.pid, owner.age = session.backend.number, transaction.age
+        if not is_local:
+            session.advisory_holder.enter(transaction.term)
         is_new = (target, mode) not in owner.held
         is_taken = transaction.term.locks.try_acquire(owner, target, mode)
         if waits and not is_taken:

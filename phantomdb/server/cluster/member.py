@@ -58,6 +58,7 @@ from phantomdb.core.storage.limits import (
     FORMAT_OF_TYPES,
     FORMAT_REPLICATED,
 )
+from phantomdb.core.storage.locks import advisory
 from phantomdb.core.storage.permissions import restrict
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
@@ -82,12 +83,14 @@ from phantomdb.server.node.gate import SECRET_FILE
 
 if TYPE_CHECKING:
     from phantomdb.core.options import StoredValue
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.served import ServedDatabase
 
 T = TypeVar("T")
 FIRST_ANSWERS_S = 1.0  # how long a start waits for the other nodes, if it has to
 ELECTION_S = 1.8  # after the loss of a leader, calls wait so long for the next one, at the default timeout
+SLOW_ELECTION_S = 10.0  # ... while this node is connected to a majority, which is sure to elect one
 CATCH_UP_S = 4.0  # how long a call waits until this node has all commits
 ATTEMPT_S = 0.4  # between checks meanwhile whether there still is a leader
 PAUSE_S = 0.02
@@ -145,7 +148,8 @@ class Member:
         self._has_lost_follower = False
         self.transactions.serve_blocking(QUESTION, self._answer_by_detour)
         serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
-        WeakLockCollector(self.transactions, Sessions(self.transactions, self._note_lost_follower))
+        sessions = Sessions(self.node, self.transactions, self._following, self._note_lost_follower)
+        WeakLockCollector(self.transactions, sessions)
         ClusterActivity(self.transactions, lambda: served.database.queries)
         self.comparison = Comparison(served, identity, self.node, self.gossip, self.server)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
@@ -253,7 +257,7 @@ class Member:
 
     def _current_term(self, reads_anywhere: bool, max_staleness_s: float, needs_leader: bool) -> Term | None:
         began, raft = time.monotonic(), self.node.raft
-        self._require_time(began + CATCH_UP_S)
+        self._require_time(deadline := began + CATCH_UP_S)
         while True:
             if self.identity.differs:
                 raise self.elsewhere("this node's data differs from the others', and is being replaced")
@@ -264,6 +268,7 @@ class Member:
                 return None if term.is_over else term
             if not raft.leader and self.expects_leader and not self._is_ending.is_set():
                 time.sleep(PAUSE_S)
+                deadline = min(time.monotonic(), began + SLOW_ELECTION_S * self._slowness) + CATCH_UP_S
                 continue
             if not raft.leader or not (self.leads or reads_anywhere or (self.runs_anywhere and not needs_leader)):
                 raise self.elsewhere()
@@ -278,9 +283,17 @@ class Member:
                     return term
                 if reads_anywhere and not self.runs_anywhere:
                     return None
-            if time.monotonic() > began + CATCH_UP_S:
+            if time.monotonic() > deadline and raft.leader:
                 raise self.elsewhere("this node has not caught up with the cluster yet")
             time.sleep(PAUSE_S)
+
+    def carry_over(self, session: Session) -> None:
+        """Take a session into the term that require() has returned, which costs it its transaction. Raises NotLeader
+        if it has lost advisory locks or temporary tables."""
+        if session.advisory_holder.is_lost:
+            raise NotLeader(advisory.LOST)
+        session.transaction_state.lose()
+        self.temporary_tables.require(session.temporary)
 
     def _require_time(self, deadline: float) -> None:
         """Wait until the cluster's time is known: a node that has just started must not trust its machine's clock.
@@ -336,9 +349,10 @@ class Member:
         """Whether this node knows a leader, or has lost one so recently that calls should wait for the election. A
         leader that has stepped down for lack of a majority expects none: the others elect without it."""
         root, raft = self.node.root, self.node.raft
-        return bool(raft.leader) or (
-            raft.term != root.led_term and time.monotonic() < root.had_leader_at + ELECTION_S * self._slowness
-        )
+        if raft.leader or raft.term == root.led_term:
+            return bool(raft.leader)
+        patience_s = SLOW_ELECTION_S if raft.members.has_majority({self.replica, *self.node.connected}) else ELECTION_S
+        return time.monotonic() < root.had_leader_at + patience_s * self._slowness
 
     @property
     def needs_no_vote(self) -> bool:

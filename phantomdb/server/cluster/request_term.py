@@ -62,7 +62,7 @@ class OnlyReads:
 def needs(term: Term, session: Session) -> bool:
     """Whether the session's running statement has to stop when the term ends. That of a follower outside a transaction
     goes on, as long as it only reads: see Effects."""
-    return not term.is_remote or session.in_transaction or session.advisory_holder.holds_any
+    return not term.is_remote or session.in_transaction or session.advisory_holder.is_lost
 
 
 @contextmanager

@@ -266,7 +266,7 @@ class Calls(SessionCalls):
             try:
                 if before is not None:
                     self.lose_transaction()
-                host.member.temporary_tables.require(self._session.temporary)
+                host.member.carry_over(self._session)
             except BaseException:
                 self._end_with_term()
                 raise
@@ -284,7 +284,7 @@ class Calls(SessionCalls):
         if it has a running call, in case this node is cut off, or if it belongs at the leader."""
         if self.receipts is None or self.receipts.is_fenced_off:
             return False
-        if self.session.advisory_holder.holds_any or self._streams:
+        if self.session.advisory_holder.is_lost or self._streams:
             return False
         if self.in_transaction or self.state or self._results or self._files or self._snapshots:
             return True
@@ -340,6 +340,7 @@ class Calls(SessionCalls):
             if self._identity is not None:
                 ends.callback(self._server.sessions.leave, self._identity, self._peer)
             if self._session is not None:
+                self._session.advisory_holder.on_loss = None
                 ends.callback(self._session.close)
             if self.transaction is not None:
                 ends.callback(self.transaction.rollback)
@@ -367,6 +368,7 @@ class Calls(SessionCalls):
         self.sql = session.frontend("sql")
         self._session = session
         session.backend.connect(self.client.protocol, self.client.origin.address, lambda _: self._peer.hang_up())
+        session.advisory_holder.on_loss = self._end_with_term
         self._takes_arrow = greeting.get("arrow") is True
         self._takes_json_text = greeting.get("json_text") is True
         self._first_settings, session.is_borrowed = session.settings.snapshot(), greeting.get("borrowed") is True

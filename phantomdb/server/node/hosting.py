@@ -15,6 +15,7 @@ from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, Retrya
 from phantomdb.core.errors.statements import StatementCancelled, TooManyConnections, UndefinedDatabase
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.core.roles import Role
+from phantomdb.core.storage.locks import advisory
 from phantomdb.core.storage.term import LOST
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.errors import Unauthorized
@@ -50,7 +51,7 @@ class Line(Protocol):
 
 class NodeHost:
     """Belongs to one connection, which has one session. In a cluster the end of a term costs that session its
-    transaction, and ends it only if it has advisory locks."""
+    transaction, and ends it only if it loses advisory locks."""
 
     def __init__(
         self, server: ServerState, client: Client, line: Line, dispatcher: Dispatcher, tls: Tls, binding: bytes
@@ -131,6 +132,7 @@ class NodeHost:
         self._session = self._dispatcher.session = session
         session.backend.connect(self._client.protocol, self._client.origin.address, self.end)
         session.backend.wake, session.backend.tls = self._line.wake, None if self.is_shadow else self._tls
+        session.advisory_holder.on_loss = lambda: self.end(NotLeader(advisory.LOST))
         return session
 
     @property
@@ -149,9 +151,7 @@ class NodeHost:
         term = host.require(in_transaction=in_transaction, defers_grant=in_transaction, is_taken=self.is_shadow)
         if term is not self._dispatcher.term and term is not None:
             if session is not None and host.member is not None:
-                session.advisory_holder.require_locks()
-                session.transaction_state.lose()
-                host.member.temporary_tables.require(session.temporary)
+                host.member.carry_over(session)
             self._forget_term()
             self._dispatcher.term, self._forget_term = term, term.watch(partial(self._note_end_of, term))
         self._has_term = term is None or not term.is_over
@@ -163,18 +163,16 @@ class NodeHost:
         if running is not None and self in self._working and needs(term, session):
             self._cut_short = running
             running.cancel()
-        if session.in_transaction or session.advisory_holder.holds_any:
+        if session.in_transaction or session.advisory_holder.is_lost:
             self.has_locks_to_drop = True
             self.wake()
 
     def drop_lost_locks(self) -> None:
         """Called between requests, so that nobody waits for the rows of an idle transaction that cannot commit."""
         self.has_locks_to_drop = False
-        try:
-            self.session.advisory_holder.require_locks()
-            self.session.transaction_state.lose()
-        except NotLeader as error:
-            self.ending = self.ending or error
+        self.session.transaction_state.lose()
+        if self.session.advisory_holder.is_lost:
+            self.ending = self.ending or NotLeader(advisory.LOST)
 
     def _run_in(self, term: Term, work: Callable[[], T]) -> T:
         """Raises RetryableConflict in place of NotLeader, which would end a session that can go on in the next term."""
@@ -185,11 +183,7 @@ class NodeHost:
         except (NotLeader, StatementCancelled) as error:
             if isinstance(error, StatementCancelled) and (self._running is not self._cut_short or self.is_interrupted):
                 raise
-            failure: PhantomError = RetryableConflict(LOST)
-            try:
-                session.advisory_holder.require_locks()
-            except NotLeader as lost:
-                failure = lost
+            failure = NotLeader(advisory.LOST) if session.advisory_holder.is_lost else RetryableConflict(LOST)
             if error.is_partly_committed or effects.are_any:
                 note_partial_commit(failure)
             raise failure from None
@@ -352,6 +346,7 @@ class NodeHost:
     def close(self) -> None:
         self._forget_term()
         if self._session is not None:
+            self._session.advisory_holder.on_loss = None
             self._session.backend.close()
             with suppress(PhantomError):  # the database is closed
                 self._session.close()

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import select
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, closing
+from unittest.mock import AsyncMock, Mock
 
 import psycopg
 import pytest
 
+from phantomdb.cluster.locks import claims, remote
 from phantomdb.core.activity.backends import Backends
+from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
 from phantomdb.core.tables.temporary import left_ids
 from phantomdb.protocol.errors import ConnectionLost, TransactionLost
@@ -139,13 +143,95 @@ def test_an_idle_session_of_connect_keeps_its_connection(cluster: Cluster, conne
         assert db.sql("SELECT pg_backend_pid(), currval('kept')").fetchone() == before
 
 
-def test_a_session_with_an_advisory_lock_ends(cluster: Cluster, connect: Connect) -> None:
+def is_free(cluster: Cluster, node: int, number: int) -> bool:
+    with cluster.connect(node) as db:
+        return bool(db.sql("SELECT pg_try_advisory_xact_lock(?)", [number]).fetchone()[0])
+
+
+def refuse_terms(cluster: Cluster, patch: pytest.MonkeyPatch) -> None:
+    """Node 3 begins no term any more, as if it were cut off."""
+    patch.setattr(cluster.nodes[3].host.member._following, "_open", AsyncMock(side_effect=NotLeader))
+
+
+@pytest.mark.parametrize("leaders", [(2,), (3,), (2, 1), ()], ids=str)
+def test_a_session_keeps_its_advisory_locks(cluster: Cluster, connect: Connect, leaders: tuple[int, ...]) -> None:
+    holder = connect()
+    with cluster.connect(3) as db:
+        runs = {7: holder.execute, 8: db.sql}
+        for number, run in runs.items():
+            run(f"SELECT pg_advisory_lock({number}), pg_advisory_lock({number}), pg_advisory_lock_shared(9)")
+        holder.execute("BEGIN")
+        holder.execute("SELECT pg_advisory_xact_lock(10)")
+        for leader in leaders:
+            lead(cluster, leader)
+        if not leaders:  # as after a lost connection
+            cluster.nodes[3].host.member.term.end()
+        assert [is_free(cluster, 2, number) for number in (7, 8, 9)] == [False] * 3
+        eventually(lambda: is_free(cluster, 2, 10))
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            holder.execute("COMMIT")
+        for number, run in runs.items():
+            for _ in range(2):
+                assert not is_free(cluster, 1, number)
+                assert run(f"SELECT pg_advisory_unlock({number})").fetchone() == (True,)
+            assert is_free(cluster, 1, number)
+    holder.close()
+    eventually(lambda: is_free(cluster, 1, 9))
+
+
+@pytest.mark.parametrize("leader", [1, 2])
+def test_no_lock_is_granted_before_its_late_holder_has_claimed_it(
+    cluster: Cluster, connect: Connect, monkeypatch: pytest.MonkeyPatch, leader: int
+) -> None:
+    for module in (claims, remote):
+        monkeypatch.setattr(module, "CLAIM_TIMEOUTS", 1000)
+    lead(cluster, 3 - leader)
     holder = connect()
     holder.execute("SELECT pg_advisory_lock(7)")
-    lead(cluster, 2)
-    with pytest.raises(psycopg.OperationalError):
-        holder.execute("SELECT 1")
+    with ThreadPoolExecutor() as threads:
+        with monkeypatch.context() as patch:
+            refuse_terms(cluster, patch)
+            lead(cluster, leader)
+            tries = [threads.submit(is_free, cluster, node, 7) for node in (1, 2)]
+            assert not wait(tries, 0.5).done
+        assert [one.result(120) for one in tries] == [False, False]
+    assert holder.execute("SELECT pg_advisory_unlock(7)").fetchone() == (True,)
+
+
+@pytest.mark.parametrize(("patience", "then"), [(1, ()), (1000, ()), (1000, (1,))], ids=str)
+def test_a_session_whose_lock_has_gone_to_another_ends(
+    cluster: Cluster, connect: Connect, monkeypatch: pytest.MonkeyPatch, patience: int, then: tuple[int, ...]
+) -> None:
+    """The node gives up in time, or was held up and makes its claim too late."""
+    monkeypatch.setattr(claims, "CLAIM_TIMEOUTS", 0)
+    monkeypatch.setattr(remote, "CLAIM_TIMEOUTS", patience)
+    holder = connect()
+    holder.execute("SELECT pg_advisory_lock(7)")
+    with cluster.connect(3) as db:
+        db.sql("SELECT pg_advisory_lock(8)")
+        with monkeypatch.context() as patch:
+            refuse_terms(cluster, patch)
+            lead(cluster, 2)
+            assert is_free(cluster, 1, 7)
+            for leader in then:
+                lead(cluster, leader)
+            assert patience > 1 or select.select([holder], [], [], 120)[0]
+        with pytest.raises(psycopg.OperationalError, match="advisory locks were lost|closed"):
+            holder.execute("SELECT 1")
+        with pytest.raises(ConnectionLost):
+            db.sql("SELECT 1")
     assert holder.closed
+
+
+def test_a_lock_whose_statement_has_failed_is_not_held(
+    cluster: Cluster, connect: Connect, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client = connect()
+    with monkeypatch.context() as patch:
+        patch.setattr(remote.RemoteTerm, "catch_up", Mock(side_effect=NotLeader))
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            client.execute("SELECT pg_advisory_lock(7)")
+    assert is_free(cluster, 2, 7)
 
 
 @pytest.mark.parametrize("leader", [2, 3])
