@@ -23,8 +23,6 @@ DECIMAL_DIGITS_MAX = 38
 FREE_SCALE = 16  # digits after the point of a numeric without a declared scale
 ROUNDED_SCALE = 24  # ... of a quotient, an average or a root: all digits of a quotient from 1e-8 to 1e14
 PRODUCT_SCALE = 22  # ... of a product whose scale is not known: an amount of money times a quotient below 1
-QUOTIENT_OPERAND_DIGITS = 32  # of the types whose quotients DuckDB computes
-ROUNDED_TYPE = f"DECIMAL({DECIMAL_DIGITS_MAX},{ROUNDED_SCALE})"
 
 _NAMES = {
     Kind.NULL: "VARCHAR",

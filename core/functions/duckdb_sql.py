@@ -10,7 +10,7 @@ An argument that the SQL names more than once is still computed once: a lambda b
 constant.
 
 The SQL contains marks that vector/functions.py fills in: PYTHON, the name under which DuckDB knows the definition;
-DIVIDE, that of an average's division; VARIANCE, that of variance_of_sums(); in aggregates and windows DISTINCT and
+DIVIDE, that of an average's division; VARIANCE, that of a variance from sums; in aggregates and windows DISTINCT and
 ORDER for the text before and after the arguments, NULLS for IGNORE NULLS, and TAIL for FILTER and OVER after each call.
 Templates write them {python}, {divide}, {distinct}, {order}, {nulls}, {tail}, and so on.
 

@@ -6,12 +6,12 @@ import math
 from collections.abc import Sequence
 from decimal import Decimal
 
-from phantomdb.core._ext.kernels.numerics import NumericVariance
+from phantomdb.core._ext.kernels.numerics import NumericVariance, variance_of
 from phantomdb.core.functions.aggregates import aggregate
 from phantomdb.core.functions.duckdb_sql import TAIL
-from phantomdb.core.functions.numbers.arithmetic import INTEGERS
+from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_root
 from phantomdb.core.functions.properties import Digits
-from phantomdb.core.functions.statistics import OF_MOMENTS, VARIANCES, Moments, finite_sql, squarable, variance_of_sums
+from phantomdb.core.functions.statistics import OF_MOMENTS, VARIANCES, Moments, finite_sql, squarable
 from phantomdb.core.values import BIGINT, DOUBLE, NUMERIC, TEXT, Type, array
 from phantomdb.core.values.numbers import WITH_NAN
 
@@ -48,7 +48,8 @@ class CombinedPowerSums:
             self.total, self.squares = WITH_NAN.add(self.total, total), WITH_NAN.add(self.squares, squares)
 
     def result(self) -> Decimal | None:
-        return variance_of_sums(self.count, self.total, self.squares, None, self.is_sample, self.is_deviation)
+        root = numeric_root if self.is_deviation else None
+        return variance_of(self.count, self.total, self.squares, self.is_sample, root)
 
 
 class CombinedCounts:

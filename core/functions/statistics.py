@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any
 
 from phantomdb.core._ext.kernels.collections import Count, OrderedSet
-from phantomdb.core._ext.kernels.numerics import NumericVariance, variance_of
+from phantomdb.core._ext.kernels.numerics import NumericVariance
 from phantomdb.core._ext.values.moments import MomentSums
 from phantomdb.core.errors.statements import InvalidParameterValue, NumericValueOutOfRange
 from phantomdb.core.functions.aggregates import aggregate
@@ -33,14 +33,6 @@ OF_MOMENTS: dict[str, Callable[[Moments], float | None]] = {}  # the result of e
 # -------------------------------------------------------------------- variance
 
 
-def variance_of_sums(
-    count: int, total: Decimal, squares: Decimal, scale: int | None, is_sample: bool, is_deviation: bool
-) -> Decimal | None:
-    """Computes a variance or standard deviation from the sums that DuckDB has made. `scale`: that of the values, which
-    the digits of the result depend on; None if the sums have it."""
-    return variance_of(count, total, squares, scale, is_sample, numeric_root if is_deviation else None)
-
-
 def squarable(value: str, type_: Type) -> str | None:
     """DuckDB's SQL for the value in a type whose squares it can sum, or None if these may not fit."""
     digits, scale = len(str(1 << type_.bits - 1)) if type_.kind is Kind.INT else type_.precision, type_.scale or 0
@@ -48,19 +40,12 @@ def squarable(value: str, type_: Type) -> str | None:
     return f"CAST({value} AS DECIMAL(19,{scale}))" if fits else None
 
 
-def _exact_sql(is_sample: bool, is_deviation: bool) -> DuckDBSql:
+def _exact_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     """DuckDB sums the values and their squares, where the type tells that these fit."""
-
-    def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
-        (value,), (type_,) = arguments, types
-        if (wide := squarable(value, type_)) is None:
-            return None
-        return (
-            f"{EACH}{VARIANCE}(count({value}){TAIL}, CAST(sum({value}){TAIL} AS VARCHAR), "
-            f"CAST(sum({wide} * {wide}){TAIL} AS VARCHAR), {type_.scale or 0}, {is_sample}, {is_deviation})"
-        )
-
-    return to_sql
+    (value,), (type_,) = arguments, types
+    if (wide := squarable(value, type_)) is None:
+        return None
+    return f"{EACH}{VARIANCE}(count({value}){TAIL}, sum({wide}){TAIL}, sum({wide} * {wide}){TAIL})"
 
 
 class Moments(MomentSums):
@@ -121,7 +106,7 @@ for _name, _duckdb, _is_sample, _is_deviation, _summary in (
             (_type,),
             NUMERIC,
             partial(NumericVariance, _is_sample, numeric_root if _is_deviation else None),
-            None if _type == BIGINT else _exact_sql(_is_sample, _is_deviation),
+            None if _type == BIGINT else _exact_sql,
             _summary,
             digits=Digits.ROUNDED,
             partial="power sums",

@@ -48,9 +48,6 @@ def fit_numeric(value: Decimal, target: Type) -> Decimal:
 def numeric_in_range(value: Decimal) -> Decimal:
     """`value` as storage keeps it: without negative zero, its digits within PostgreSQL's limits."""
 
-def quotient(a: Decimal, b: Decimal, scale: int) -> Decimal:
-    """a / b, rounded half away from zero to `scale` digits after the point."""
-
 def round_half_away(value: Decimal, digits: int) -> Decimal:
     """Rounds to `digits` after the point; a negative number rounds before it. The result has no exponent above 0. NaN
     and infinity stay as they are."""
@@ -100,11 +97,27 @@ class NumericVariance(ExactSum):
     def squares(self) -> Decimal: ...
     def result(self) -> Decimal | None: ...
 
-def variance_of(
-    count: int, total: Decimal, squares: Decimal, scale: int | None, is_sample: bool, root: _Root | None
-) -> Decimal | None:
-    """The result of NumericVariance for sums that others have made. `scale`: that of the values, unless the sums
-    have it."""
+def variance_of(count: int, total: Decimal, squares: Decimal, is_sample: bool, root: _Root | None) -> Decimal | None:
+    """The result of NumericVariance for sums that others have made."""
+
+_Column: TypeAlias = tuple[bytes, int]  # the data of Arrow's decimal128, and its scale
+_Fit: TypeAlias = Callable[[Decimal], Decimal]
+
+def quotients(above: _Column, below: _Column, present: bytearray, scale: int | None, fit: _Fit) -> bytearray:
+    """The data of a decimal128 of that `scale`, for the rows that are `present`. `fit` gets the results that may not
+    fit it, and raises if they do not. Without a scale, each row gets that of its result."""
+
+def variances(
+    is_sample: bool,
+    root: _Root | None,
+    counts: _Column,
+    totals: _Column,
+    squares: _Column,
+    present: bytearray,
+    scale: int | None,
+    fit: _Fit,
+) -> bytearray:
+    """Like quotients(). A row whose result is NULL is no longer `present`."""
 
 def int_in_range(value: int, bits: int) -> int: ...
 def read_int(text: str, bits: int) -> int: ...

@@ -10,10 +10,10 @@ The digits are read from the text of a Decimal, which is made several times as f
 cimport cython
 from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.unicode cimport PyUnicode_AsUTF8AndSize
-from libc.math cimport isinf
+from libc.math cimport isinf, sqrt
 from libc.stdint cimport uint64_t
 from libc.stdlib cimport atoll
-from libc.string cimport memchr
+from libc.string cimport memchr, memcpy
 
 from ..rows.call_checks cimport after_call
 from ..rows.row_expressions cimport RowExpression
@@ -260,13 +260,12 @@ cdef int require_divisor(Numeric a, Numeric b) except -1:
     return 0
 
 
-cdef Numeric quotient_of(Numeric a, Numeric b, int scale=-1):
-    """Without a scale, it has that of quotient_scale()."""
+cdef Numeric quotient_of(Numeric a, Numeric b):
     cdef int128 above
     require_divisor(a, b)
     if not (is_finite(a) and is_finite(b)):
         return wide(with_nan.divide(a.decimal(), b.decimal()) or _Decimal(0))
-    scale = quotient_scale(a, b) if scale < 0 else scale
+    cdef int scale = quotient_scale(a, b)
     if (not (a.is_wide or b.is_wide) and a.scale - b.scale <= scale <= NARROW_DIGITS
             and scaled_up(a.digits, scale - a.scale + b.scale, &above)):
         return narrow(divided(above, b.digits, HALF_AWAY), scale)
@@ -300,17 +299,12 @@ cdef Numeric root_of(Numeric number, int places):
         return None
     if not square:
         return narrow(0, places)
-    root = 1
-    root <<= (bits_of(square) + 1) // 2
+    root = <int128> (sqrt(<double> square) * (1 + 1e-14)) + 1            # not below it
     while True:
         nearer = (root + square // root) >> 1
         if nearer >= root:
             return narrow(root + (square - root * root > root), places)
         root = nearer
-
-
-def quotient(a, b, int scale):
-    return quotient_of(numeric_of(a), numeric_of(b), scale).decimal()
 
 
 def round_half_away(value, long long digits):
@@ -624,30 +618,78 @@ cdef class NumericVariance(ExactSum):
         return ExactSum.drop(self, number)
 
     def result(self):
-        return variance(self.count, self.sum, self.sum_of_squares, self.is_sample, self.root)
+        return boxed(variance(self.count, self.sum, self.sum_of_squares, self.is_sample, self.root))
 
 
-def variance_of(long long count, total, squares, scale, bint is_sample, root):
-    cdef Numeric first = numeric_of(total), second = numeric_of(squares)
-    if scale is not None:
-        first, second = rounded(first, scale, HALF_AWAY), rounded(second, 2 * scale, HALF_AWAY)
-    return variance(count, first, second, is_sample, root)
+def variance_of(long long count, total, squares, bint is_sample, root):
+    return boxed(variance(count, numeric_of(total), numeric_of(squares), is_sample, root))
 
 
-cdef object variance(long long count, Numeric total, Numeric squares, bint is_sample, object root):
+cdef Numeric variance(long long count, Numeric total, Numeric squares, bint is_sample, object root):
     if count - is_sample <= 0:
         return None
     if not is_finite(total):
-        return _Decimal("NaN")
+        return wide(_Decimal("NaN"))
     cdef Numeric size = narrow(count, 0), deviation
     cdef Numeric top = sum_of(product_of(squares, size), product_of(total, total), True)
     if is_zero(top):
-        return ZERO.decimal()
+        return ZERO
     cdef Numeric result = quotient_of(top, product_of(size, narrow(count - is_sample, 0)))
     if root is None or is_zero(result):
-        return result.decimal()
+        return result
     deviation = root_of(result, result.scale)
-    return root(result.decimal(), scale_in(result)) if deviation is None else deviation.decimal()
+    return wide(root(result.decimal(), scale_in(result))) if deviation is None else deviation
+
+
+# -------------------------------------------------------------------- Arrow's columns
+
+cdef Numeric cell(tuple column, Py_ssize_t row):
+    cdef bytes data = column[0]
+    cdef int scale = column[1]
+    cdef int128 digits
+    if sizeof(digits) * (row + 1) > <size_t> len(data):
+        raise ValueError("a column is too short")
+    memcpy(&digits, <const char *> data + sizeof(digits) * row, sizeof(digits))
+    if 0 <= scale <= NARROW_DIGITS and bits_of(digits) <= NARROW_BITS:
+        return narrow(digits, scale)
+    return wide(shifted(narrow(digits, 0).decimal(), -scale))
+
+
+cdef int put_cell(bytearray out, Py_ssize_t row, Numeric number, object scale, object fit) except -1:
+    cdef int128 digits
+    cdef int places = -1 if scale is None else scale
+    if places < 0:
+        digits = scale_in(number)
+    elif number.is_wide or number.scale > places or not scaled_up(number.digits, places - number.scale, &digits):
+        data = int(shifted(fit(number.decimal()), places)).to_bytes(sizeof(digits), "little", signed=True)
+        memcpy(&digits, <const char *> data, sizeof(digits))
+    memcpy(<char *> out + sizeof(digits) * row, &digits, sizeof(digits))
+    return 0
+
+
+def quotients(tuple above not None, tuple below not None, bytearray present not None, scale, fit):
+    cdef bytearray out = bytearray(sizeof(int128) * len(present))
+    cdef Py_ssize_t row
+    for row in range(len(present)):
+        if present[row]:
+            a, b = cell(above, row), cell(below, row)
+            put_cell(out, row, narrow(0, quotient_scale(a, b)) if scale is None else quotient_of(a, b), scale, fit)
+    return out
+
+
+def variances(bint is_sample, root, tuple counts not None, tuple totals not None, tuple squares not None,
+              bytearray present not None, scale, fit):
+    cdef bytearray out = bytearray(sizeof(int128) * len(present))
+    cdef Py_ssize_t row
+    for row in range(len(present)):
+        if present[row]:
+            result = variance(<long long> cell(counts, row).digits, cell(totals, row), cell(squares, row), is_sample,
+                              None if scale is None else root)
+            if result is None:
+                present[row] = False
+            else:
+                put_cell(out, row, result, scale, fit)
+    return out
 
 
 # -------------------------------------------------------------------- integers and texts

@@ -14,7 +14,6 @@ from decimal import ROUND_HALF_UP, Context, Decimal
 
 from phantomdb.core._ext.kernels.numerics import (
     DIGITS_BEFORE_POINT_MAX,
-    GROUP,
     KERNELS,
     SCALE_MAX,
     SIGNIFICANT_DIGITS,
@@ -32,9 +31,6 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.functions.duckdb_casts import (
     DECIMAL_DIGITS_MAX,
     FREE_SCALE,
-    QUOTIENT_OPERAND_DIGITS,
-    ROUNDED_SCALE,
-    ROUNDED_TYPE,
     duckdb_type,
 )
 from phantomdb.core.functions.duckdb_sql import FINITE, PYTHON, fast, int_of
@@ -174,64 +170,13 @@ for _symbol, _exact_type, _summary in (
     )
 
 
+def are_in_columns(types: Sequence[Type]) -> bool:
+    """Whether they are numerics that DuckDB holds with their own digits, so that a kernel divides whole columns."""
+    return all(0 <= (type_.scale or 0) <= (type_.precision or -1) <= DECIMAL_DIGITS_MAX for type_ in types)
+
+
 def _quotient_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
-    """Divides 128-bit integers, and rounds to the digits that scale_of_quotient() gives. The definition gets the rows
-    whose divisor is zero, and those whose digits do not fit."""
-    if not all(_is_native_operand(type_) for type_ in types):
-        return None
-    # Both become integers by whole groups of four digits, so that their first groups stay the same.
-    groups = [-(-(type_.scale or 0) // GROUP) for type_ in types]
-    upper, lower = (
-        f"CAST(CAST({argument} AS DECIMAL(38,{type_.scale or 0})) * {10 ** (GROUP * count)} AS HUGEINT)"
-        for argument, type_, count in zip(arguments, types, groups, strict=True)
-    )
-    least_digits, more_groups = max(type_.scale or 0 for type_ in types), groups[0] - groups[1]
-    above, below = "CAST(abs(q.a) AS VARCHAR)", "CAST(abs(q.b) AS VARCHAR)"
-    weight = (
-        f"{_weight('q.above')} - {_weight('q.below')} - ({more_groups}) "
-        f"- CAST({_first_group('q.above')} <= {_first_group('q.below')} AS INTEGER)"
-    )
-    digits = f"greatest({SIGNIFICANT_DIGITS} - {GROUP} * ({weight}), {least_digits})"
-    shift = f"q.digits - ({GROUP * more_groups})"
-    twice = f"2 * q.a * {_ten_to(f'greatest({shift}, 0)')} // (q.b * {_ten_to(f'greatest(-({shift}), 0)')})"
-    rounded = f"({twice} + sign(q.a) * sign(q.b)) // 2 * {_ten_to(f'{ROUNDED_SCALE} - q.digits')}"
-    unit = f"CAST('1e-{ROUNDED_SCALE}' AS DECIMAL({ROUNDED_SCALE + 1},{ROUNDED_SCALE}))"
-    exact_operands = ", ".join(
-        f"CAST(CAST({name} AS DECIMAL(38,0)) * CAST('1e-{GROUP * count}' AS DECIMAL(38,{GROUP * count})) "
-        f"AS {duckdb_type(type_)})"
-        for name, type_, count in zip(("q.a", "q.b"), types, groups, strict=True)
-    )
-    value = (
-        f"CASE WHEN q.a IS NULL OR q.b IS NULL THEN NULL WHEN q.a = 0 AND q.b <> 0 THEN CAST(0 AS {ROUNDED_TYPE}) "
-        f"WHEN q.b <> 0 AND q.digits <= {ROUNDED_SCALE} AND q.size + {shift} < {DECIMAL_DIGITS_MAX} "
-        f"THEN CAST({rounded} AS DECIMAL(38,0)) * {unit} ELSE {PYTHON}({exact_operands}) END"
-    )
-    text = f"[struct_pack(a := {upper}, b := {lower})]"
-    for step in (
-        f"struct_pack(a := q.a, b := q.b, above := {above}, below := {below})",
-        f"struct_pack(a := q.a, b := q.b, size := strlen(q.above), digits := {digits})",
-        value,
-    ):
-        text = f"list_transform({text}, lambda q: {step})"
-    return f"{text}[1]"
-
-
-def _is_native_operand(type_: Type) -> bool:
-    digits = type_.precision
-    return digits is not None and digits <= QUOTIENT_OPERAND_DIGITS and 0 <= (type_.scale or 0) <= FREE_SCALE
-
-
-def _weight(digits: str) -> str:
-    """SQL for the number of groups after the first, in the text of a whole number."""
-    return f"(strlen({digits}) - 1) // {GROUP}"
-
-
-def _first_group(digits: str) -> str:
-    return f"CAST(left({digits}, (strlen({digits}) - 1) % {GROUP} + 1) AS INTEGER)"
-
-
-def _ten_to(exponent: str) -> str:
-    return f"CAST('{[10**power for power in range(DECIMAL_DIGITS_MAX)]}' AS HUGEINT[])[{exponent} + 1]"
+    return f"{PYTHON}({', '.join(arguments)})" if are_in_columns(types) else None
 
 
 scalar(

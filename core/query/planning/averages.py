@@ -91,7 +91,6 @@ def quotient_of(
         plan.Item(new_column(type_), replace(average, type=type_, name=name))
         for name, type_ in (("sum", sum_type), ("count", BIGINT))
     ]
-    # Python divides by so wide a count. DuckDB would plan its SQL for a quotient longer than a few rows take.
     total, count = plan.Cast(NUMERIC, parts[0].column), plan.Cast(decimal(DECIMAL_DIGITS_MAX), parts[1].column)
     return parts, plan.Call(NUMERIC, "/", (total, count))
 

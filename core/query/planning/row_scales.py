@@ -20,7 +20,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, QUOTIENT_OPERAND_DIGITS
+from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import BATCHES, VOLATILE, facts
@@ -303,8 +303,6 @@ class _Rewriter:
             return call
         if call.operation is Operation.ROUTINE or plan.calls_python(call):
             arguments = [self._written(argument) for argument in call.arguments]
-        elif call.operation is Operation.DIVIDE:
-            arguments = [self._shown(argument, QUOTIENT_OPERAND_DIGITS) for argument in call.arguments]
         elif call.overload.digits is Digits.ROUNDED or shows_digits(call):
             arguments = [self._shown(argument) for argument in call.arguments]
         else:
@@ -313,14 +311,14 @@ class _Rewriter:
             raise UnknownScale  # 1.5 and 1.50 are one value
         return replace(call, arguments=tuple(arguments))
 
-    def _shown(self, value: plan.Expression, digits: int = DECIMAL_DIGITS_MAX) -> plan.Expression:
+    def _shown(self, value: plan.Expression) -> plan.Expression:
         """A numeric in a type with its scale if that is fixed, and else with each row's."""
         if not is_free(value.type) or isinstance(value, WithScale):
             return value
         scale = self._fixed.of(value)
-        if scale is None or scale >= digits:
+        if scale is None or scale >= DECIMAL_DIGITS_MAX:
             return self._written(value)
-        return plan.Cast(_like(value.type, decimal(digits, max(scale, 0))), value)
+        return plan.Cast(_like(value.type, decimal(DECIMAL_DIGITS_MAX, max(scale, 0))), value)
 
     def _written(self, value: plan.Expression) -> plan.Expression:
         if not is_free(value.type) or isinstance(value, WithScale) or is_constant(value):
@@ -363,7 +361,8 @@ class _Rewriter:
             return plan.Call(INT, "+", tuple(map(self.scale, arguments)))
         if call.operation in WIDENING:
             return plan.Call(INT, "greatest", tuple(map(self.scale, arguments)))
-        return ScaleOf(INT, replace(call, arguments=tuple(map(self._written, arguments))))
+        exact = self._shown if call.operation is Operation.DIVIDE else self._written
+        return ScaleOf(INT, replace(call, arguments=tuple(map(exact, arguments))))
 
     def _or_null(self, value: plan.Expression) -> plan.Expression:
         """The scale of a numeric, and NULL for NULL."""

@@ -23,15 +23,13 @@ import itertools
 import re
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from decimal import Decimal
-from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
 from phantomdb.core import context
-from phantomdb.core._ext.kernels.numerics import quotient, scale_of, scale_of_quotient
+from phantomdb.core._ext.kernels.numerics import scale_of, scale_of_quotient
 from phantomdb.core._ext.values.objects import classes_of
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors import statements as query_errors
@@ -73,11 +71,12 @@ from phantomdb.core.query.vector.arrow.values import (
 )
 from phantomdb.core.query.vector.kernels import (
     Kernel,
-    average_kernel,
     cast_kernel,
     json_kernel,
     number_texts,
     of_present_rows,
+    quotient_kernel,
+    variance_kernel,
 )
 from phantomdb.core.query.vector.lowering.literals import literal
 from phantomdb.core.query.vector.repeats import is_constant, of_distinct_rows
@@ -85,7 +84,6 @@ from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.long_calls import enforcing
 from phantomdb.core.values import (
     BIGINT,
-    BOOL,
     BYTES,
     DOUBLE,
     INT,
@@ -108,7 +106,6 @@ if TYPE_CHECKING:
 
 # DuckDB would hash a long array anew for each row.
 SHARING = (Operation.OVERLAPS, Operation.CONTAINED, Operation.CONTAINS)
-_VARIANCE = "variance of sums"
 _NUMBER_TEXT = "text of a number of jsonb"
 _RAISED_MAX = 1000  # the most errors kept, in case translate() never collects them
 # Errors raised by our functions, by the number in the text DuckDB makes of them. Taken out by translate().
@@ -450,19 +447,25 @@ class StatementFunctions:
         if duckdb_sql.DIVIDE in text:
             text = text.replace(duckdb_sql.DIVIDE, self._average(resolved.arguments[0]))
         if duckdb_sql.VARIANCE in text:
-            gives_scale = resolved.result == INT
-            self._functions.ensure(
-                name := f"{'scale of ' * gives_scale}{_VARIANCE}",
-                (lambda *sums: _scale(_variance(*sums))) if gives_scale else _variance,
-                (BIGINT, NUMERIC, NUMERIC, INT, BOOL, BOOL),
-                resolved.result,
-                scale=_scale_of(resolved),
-                is_strict=True,
-                asks_context=False,
-                is_volatile=False,
-            )
-            text = text.replace(duckdb_sql.VARIANCE, _quoted(name))
+            text = text.replace(duckdb_sql.VARIANCE, self._variance(resolved))
         return self._with_zone(text)
+
+    def _variance(self, resolved: Resolved) -> str:
+        from phantomdb.core.functions.statistics import VARIANCES
+
+        scale, gives_scale = resolved.arguments[0].scale or 0, resolved.result == INT
+        name = f"{'scale of ' * gives_scale}{resolved.overload.name} of sums with scale {scale}"
+        self._functions.ensure(
+            name,
+            variance_kernel(*VARIANCES[resolved.overload.name], gives_scale=gives_scale),
+            (BIGINT, decimal(DECIMAL_DIGITS_MAX, scale), decimal(DECIMAL_DIGITS_MAX, 2 * scale)),
+            resolved.result,
+            scale=_scale_of(resolved),
+            is_strict=True,
+            asks_context=False,
+            is_volatile=False,
+        )
+        return _quoted(name)
 
     def _average(self, type_: Type) -> str:
         from phantomdb.core.functions.aggregates import interval_average, sum_type
@@ -474,10 +477,10 @@ class StatementFunctions:
             )
             return _quoted(name)
         total = sum_type(type_)
-        name, define = f"average of {total}", partial(_average, total.scale or 0)
+        name = f"average of {total}"
         self._functions.ensure(
             name,
-            define if total == TEXT else average_kernel(define),
+            numbers.numeric_quotient if total == TEXT else quotient_kernel(numbers.numeric_quotient, gives_scale=False),
             (NUMERIC if total == TEXT else total, BIGINT),
             NUMERIC,
             scale=ROUNDED_SCALE,
@@ -531,7 +534,7 @@ class StatementFunctions:
             arguments, result = tuple(map(_with_bytes, arguments)), _with_bytes(result)
         self._functions.ensure(
             name,
-            of_bytes or overload.python,
+            of_bytes or _of_columns(resolved) or overload.python,
             arguments,
             result,
             scale=_scale_of(resolved),
@@ -555,6 +558,12 @@ class StatementFunctions:
     def _as_parameter(argument: str, type_: Type) -> str:
         name = _parameter_type(type_)
         return f"CAST({argument} AS {name})" if name != duckdb_type(type_) else argument
+
+
+def _of_columns(resolved: Resolved) -> Kernel | None:
+    if resolved.overload.operation is Operation.DIVIDE and numbers.are_in_columns(resolved.arguments):
+        return quotient_kernel(resolved.overload.python, gives_scale=resolved.result == INT)
+    return None
 
 
 def scale_variant(resolved: Resolved) -> Resolved:
@@ -657,19 +666,6 @@ def _with_texts(type_: Type) -> Type:
 
 def _parameter_type(type_: Type) -> str:
     return duckdb_type(_with_texts(type_))
-
-
-def _variance(*sums: Any) -> Decimal | None:
-    from phantomdb.core.functions.statistics import variance_of_sums
-
-    return variance_of_sums(*sums)
-
-
-def _average(least_digits: int, total: Decimal, count: int) -> Decimal:
-    """`least_digits`: the scale of the values. May raise NumericTooWide."""
-    digits = max(least_digits, scale_of_quotient(total, Decimal(count)))
-    average: Decimal = exact_decimal(ROUNDED_SCALE)(quotient(total, Decimal(count), digits))
-    return average
 
 
 # -------------------------------------------------------------------- what DuckDB calls

@@ -1,22 +1,23 @@
 """Functions that DuckDB lacks and that reports call for every row, computed for a whole Arrow column in one call.
 
 They are the parts, members, kinds and containment of jsonb, which stays encoded, the parts of json, casts to both, and
-the average of exact numbers. Their results equal those of the definitions in core/functions/, which get the rare rows.
+the quotients, averages and variances of exact numbers. Their results equal those of the definitions in core/functions/,
+which get the rare rows.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from decimal import Decimal
 from functools import cache, partial, reduce
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.kernels.numerics import quotients, variances
 from phantomdb.core._ext.rows.arrow import json_columns
-from phantomdb.core._ext.rows.arrow.averages import averages
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, ROUNDED_SCALE
+from phantomdb.core.functions.numbers.arithmetic import numeric_root
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Resolved, resolve
-from phantomdb.core.query.vector.arrow.values import Convert, arrow_type, read_document, write_document
+from phantomdb.core.query.vector.arrow.values import Convert, arrow_type, exact_decimal, read_document, write_document
 from phantomdb.core.support.long_calls import check_call
 from phantomdb.core.values import ANY, JSON, JSON_TEXT, TEXT, Kind, Type
 
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 
 Definition = Callable[..., Any]  # a function of core/functions, for one row
 _DECIMAL_BYTES = 16
+_fit_rounded = exact_decimal(ROUNDED_SCALE)
 _PARTS = (Operation.FIELD, Operation.FIELD_AS_TEXT, Operation.PATH)
 _MEMBERS = (Operation.EACH_ELEMENT, Operation.EACH_KEY, Operation.EACH_FIELD)
 
@@ -221,27 +223,32 @@ def _tested(
     return pa.Array.from_buffers(pa.bool_(), len(results), [_bits(present), _bits(results)])
 
 
-# -------------------------------------------------------------------- averages
+# -------------------------------------------------------------------- numerics
 
 
-def average_kernel(define: Callable[[Decimal, int], Decimal]) -> Kernel:
-    """A function of a sum, which is NULL if the count is 0, and its count."""
-    return Kernel(define, partial(_averages, define))
+def quotient_kernel(of_row: Definition, *, gives_scale: bool) -> Kernel:
+    """The quotient of two numerics with declared scales or integers, or the scale that it has."""
+    return Kernel(of_row, partial(_numerics, quotients, gives_scale))
 
 
-def _averages(define: Callable[[Decimal, int], Decimal], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+def variance_kernel(is_sample: bool, is_deviation: bool, *, gives_scale: bool) -> Kernel:
+    """The variance or deviation for a count, a sum and a sum of squares, or the scale that it has."""
+    root = numeric_root if is_deviation else None
+    return Kernel(lambda *_: None, partial(_numerics, partial(variances, is_sample, root), gives_scale))
+
+
+def _numerics(compute: Callable[..., bytearray], gives_scale: bool, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
     import pyarrow as pa
 
-    totals, counts = (column.chunk(0) if column.num_chunks == 1 else column.combine_chunks() for column in columns)
-    type_ = pa.decimal128(DECIMAL_DIGITS_MAX, ROUNDED_SCALE)
-    results, left = averages(
-        _values(totals, _DECIMAL_BYTES), totals.type.scale, _values(counts, 8).cast("q"), ROUNDED_SCALE
-    )
-    for row in left:
-        value = pa.array([define(totals[row].as_py(), counts[row].as_py())], type_)
-        results[_DECIMAL_BYTES * row : _DECIMAL_BYTES * (row + 1)] = _values(value, _DECIMAL_BYTES)
-    present = _bits(_present(columns)) if totals.null_count or counts.null_count else None
-    return pa.Array.from_buffers(type_, len(totals), [present, pa.py_buffer(results)])
+    scales = [getattr(column.type, "scale", 0) for column in columns]
+    inputs = [
+        (bytes(_values(column.combine_chunks().cast(pa.decimal128(DECIMAL_DIGITS_MAX, scale)), _DECIMAL_BYTES)), scale)
+        for column, scale in zip(columns, scales, strict=True)
+    ]
+    present, scale = bytearray(_present(columns)), None if gives_scale else ROUNDED_SCALE
+    data = pa.py_buffer(compute(*inputs, present, scale, _fit_rounded))
+    results = pa.Array.from_buffers(pa.decimal128(DECIMAL_DIGITS_MAX, scale or 0), len(present), [_bits(present), data])
+    return results.cast(pa.int32()) if gives_scale else results
 
 
 # -------------------------------------------------------------------- Arrow's buffers

@@ -49,8 +49,6 @@ def test_operators(seed):
         a, b = number(chance), number(chance)
         for name, plain in BINARY.items():
             assert_same(KERNELS[name], plain, a, b)
-        if a.is_finite() and b.is_finite():
-            assert_same(numerics.quotient, oracle.quotient, a, b, chance.randint(0, 40))
 
 
 def test_a_result_goes_on_to_the_next_kernel_with_all_its_digits(seed):

@@ -10,14 +10,20 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.rows.arrow import json_columns
-from phantomdb.core._ext.rows.arrow.averages import averages
-from phantomdb.core.errors.statements import InvalidParameterValue, InvalidRange, InvalidRegularExpression
+from phantomdb.core.errors.statements import (
+    DivisionByZero,
+    InvalidParameterValue,
+    InvalidRange,
+    InvalidRegularExpression,
+    NumericTooWide,
+)
 from phantomdb.core.functions.numbers import formats
-from phantomdb.core.functions.numbers.arithmetic import numeric_quotient
 from phantomdb.core.functions.text.duckdb_patterns import match_sql, replace_sql, similar_sql
 from phantomdb.core.query.vector import functions
-from phantomdb.core.query.vector.arrow.values import write_document
+from phantomdb.core.query.vector.arrow.values import exact_decimal, write_document
+from phantomdb.core.query.vector.kernels import quotient_kernel
 from phantomdb.core.values.json import read_json
+from tests.support.oracles import numerics
 
 SCALARS = r"""null true false 0 -7 1 1.0 1.50 -0.5 0.0000001 1e3 -9223372036854775808 123456789012345678901234
     "" "a" "1" "é" "a\"b" "\u00e9\n" "null" """.split()
@@ -107,22 +113,52 @@ def test_containment(db):
     assert db.sql("SELECT count(*) > 500 FROM t a, t b WHERE a.doc @> b.doc").fetchall() == [(True,)]
 
 
-@pytest.mark.parametrize("scale", [0, 2, 5, 16, 20])
-def test_averages_have_the_digits_of_a_division(scale):
-    chance = random.Random(scale)
-    edges = [factor * 10**power + step for power in range(33) for factor in (1, 2, 9999) for step in (-1, 0, 1)]
-    pairs = [
-        (chance.choice([1, -1]) * chance.choice([*edges, chance.randrange(10**12)]), max(1, chance.choice(edges[:130])))
-        for _ in range(4000)
-    ]
-    totals = b"".join(total.to_bytes(16, "little", signed=True) for total, _ in pairs)
-    counts = memoryview(pa.array([count for _, count in pairs]).buffers()[1]).cast("B").cast("q")
-    results, left = averages(memoryview(totals), scale, counts, 24)
-    assert len(left) < 3000 or scale > 16
-    for row in set(range(len(pairs))) - set(left):
-        total, count = pairs[row]
-        found = int.from_bytes(results[16 * row : 16 * row + 16], "little", signed=True)
-        assert Decimal(f"{found}e-24") == numeric_quotient(Decimal(f"{total}e-{scale}"), Decimal(count)), pairs[row]
+def numerics_of(chance, scale, count):
+    edges = [factor * 10**power + step for power in range(34) for factor in (1, 2, 9999) for step in (-1, 0, 1)]
+    digits = [chance.choice([*edges, 10**38 - 1, *[chance.randrange(10**12)] * 200]) for _ in range(count)]
+    return [Decimal(f"{chance.choice(['', '-']) if one else ''}{one}e-{scale}") for one in digits]
+
+
+def column_of(values, scale):
+    return pa.chunked_array([pa.array([None, *values], pa.decimal128(38, scale))[1:]])
+
+
+@pytest.mark.parametrize(("upper", "lower"), [(0, 0), (2, 0), (2, 5), (16, 2), (20, 20), (38, 30)])
+def test_columns_of_quotients_have_the_digits_of_a_division(upper, lower):
+    chance, fit = random.Random(upper), exact_decimal(24)
+    pairs = [pair for pair in zip(*[numerics_of(chance, one, 500) for one in (upper, lower)], strict=True) if pair[1]]
+    fitting, others = [], []
+    for pair in pairs:
+        try:
+            fit(numerics.numeric_quotient(*pair))
+            fitting.append(pair)
+        except NumericTooWide:
+            others.append(pair)
+
+    def divided(some, gives_scale=False):
+        above, below = zip(*some, strict=True)
+        kernel = quotient_kernel(numerics.numeric_quotient, gives_scale=gives_scale)
+        return kernel.of_columns([column_of(above, upper), column_of(below, lower)]).to_pylist()
+
+    assert divided([*fitting, (None, Decimal(0))]) == [*[numerics.numeric_quotient(*pair) for pair in fitting], None]
+    assert divided(pairs, True) == [numerics.scale_of_quotient(*pair) for pair in pairs]
+    for pair in others[:20]:
+        with pytest.raises(NumericTooWide):
+            divided([pair])
+    with pytest.raises(DivisionByZero):
+        divided([(Decimal(0), Decimal(0))])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("type_", ["smallint", "int", "numeric(9, 2)", "numeric(15, 9)"])
+def test_variances_and_quotients_of_groups_have_the_same_text(db, type_):
+    db.sql(f"""CREATE TABLE t (id int PRIMARY KEY, n {type_});
+        INSERT INTO t SELECT i, CASE WHEN i % 300 > 1 THEN (i * 7919 % 1000 - 400) * 1.25 END
+        FROM generate_series(1, 700) i""")
+    calls = ["stddev(n)", "stddev_pop(n)", "var_samp(n)", "var_pop(n)", "sum(n) / nullif(max(n), 0)"]
+    assert_alike(
+        db, f"SELECT {', '.join(f'({call})::text' for call in calls)} FROM t GROUP BY id % 450 ORDER BY min(id)"
+    )
 
 
 @pytest.mark.slow
