@@ -12,8 +12,10 @@ that order is tried as the first one, too.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from functools import partial
 
 from phantomdb.core._ext.rows.row_collectors import AppendRows, HashJoin
 from phantomdb.core._ext.rows.row_operators import ANTI, INNER, LEFT, SEMI, NestedLoop, Operator
@@ -30,12 +32,22 @@ from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.ahead import ahead, first_rows, without_effects
 from phantomdb.core.query.rows.common import once_for_a_run
 from phantomdb.core.query.rows.estimates import distinct_count
-from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, NotForRows, PhysicalNode, Preference, Preparer
+from phantomdb.core.query.rows.parts import (
+    GOOD_COST,
+    ROW_COST,
+    Assembly,
+    Detail,
+    NotForRows,
+    PhysicalNode,
+    Preference,
+    Preparer,
+)
 from phantomdb.core.query.rows.sorts import sorted_by
 from phantomdb.core.values.ordering import equated_by
 
 OTHER_STARTS = 2  # tables that are tried as the first one, if the whole join costs START_FACTOR times as much as they
 START_FACTOR = 20.0
+START_WEIGHT = 3.0  # what each row of the first table is expected to cost in the joins that follow
 LEAST_COST = 4.0  # a nested loop that costs no more is not compared with a hash join
 FEW_LOOPS = 4.0  # up to which a loop that no index serves is compared with a hash join
 RISK_FACTOR = 10.0  # a loop that is chosen for its first rows may cost this many times a hash join if all are read
@@ -102,22 +114,37 @@ def _flat(node: plan.Node) -> tuple[list[plan.Node], Conditions]:
 
 
 def _inner(preparer: Preparer, node: plan.Join, wanted: Preference | None) -> PhysicalNode:
-    chain = _Chain(preparer, *_flat(node), wanted)
-    first, *others = sorted(chain.starts, key=lambda number: chain.starts[number].rows * 3 + chain.starts[number].cost)
-    physical = chain.after(first, chain.starts[first])
+    relations, conditions = _flat(node)
+    chain = _Chain(preparer, relations, conditions, wanted)
+    physical = chain.after(first := chain.best_start(), chain.starts([first])[first])
+    if physical.cost <= GOOD_COST:
+        return physical
+    starts = chain.starts(range(len(relations)))
+    others = sorted(sorted(starts.keys() - {first}), key=lambda number: _weight(starts[number]))
     for number in others[:OTHER_STARTS]:
-        if chain.starts[number].cost * START_FACTOR < physical.cost and preparer.tries_another(node, physical):
+        if starts[number].cost * START_FACTOR < physical.cost and preparer.tries_another(node, physical):
             with suppress(NotForRows):
-                physical = cheaper(physical, chain.after(number, chain.starts[number]), wanted)
+                physical = cheaper(physical, chain.after(number, starts[number]), wanted)
     if wanted is None or wanted.row_count is None or not wanted.order or physical.has_order(wanted.order):
         return physical
-    for number, start in chain.starts.items():
+    for number, start in starts.items():
         if (ordered := sorted_by(preparer, chain.alone(number), start, wanted.order, wanted.row_count)) is not None:
             if not preparer.tries_another(node, physical, wanted.row_count):
                 break
             with suppress(NotForRows):
                 return cheaper(physical, chain.after(number, ordered), wanted)
     return physical
+
+
+def _weight(start: PhysicalNode) -> float:
+    return START_WEIGHT * start.rows + start.cost
+
+
+def _least_rows(preparer: Preparer, node: plan.Node, conditions: Conditions) -> float:
+    """The number of a node's rows if it is known without planning, as for a whole table; else 0."""
+    if conditions or preparer.hints or not isinstance(node, plan.Scan) or node.as_of is not None:
+        return 0.0
+    return preparer.statistics(node.table).row_count
 
 
 def cheaper(one: PhysicalNode, other: PhysicalNode, wanted: Preference | None) -> PhysicalNode:
@@ -128,8 +155,7 @@ def cheaper(one: PhysicalNode, other: PhysicalNode, wanted: Preference | None) -
 
 
 class _Chain:
-    """A chain of inner joins. Sets refer to its conditions and relations by their indexes. `starts`: each relation that
-    can be the first, under its own conditions."""
+    """A chain of inner joins. Sets refer to its conditions and relations by their indexes."""
 
     def __init__(
         self, preparer: Preparer, relations: Sequence[plan.Node], conditions: Conditions, wanted: Preference | None
@@ -141,18 +167,37 @@ class _Chain:
             frozenset([number for number, columns in enumerate(own) if not columns.isdisjoint(facts(part).columns)])
             for part in conditions
         ]
-        self.starts: dict[int, PhysicalNode] = {}
-        for number, relation in enumerate(relations):
+        self._own = [self._about({number}, range(len(conditions))) for number in range(len(relations))]
+        self._least_rows = list(map(partial(_least_rows, preparer), relations, self._own))
+
+    def starts(self, among: Iterable[int]) -> dict[int, PhysicalNode]:
+        """Those of the relations that can be the first, each under its own conditions."""
+        starts = {}
+        for number in among:
             try:
-                self.starts[number] = preparer.under(relation, self._about({number}, range(len(conditions))), wanted)
+                starts[number] = self._preparer.under(self._relations[number], self._own[number], self._wanted)
             except NotForRows:
                 continue
-        if not self.starts:
+        return starts
+
+    def best_start(self) -> int:
+        """The relation with the fewest and cheapest rows. Whole tables that cannot be it are not planned."""
+        best: tuple[float, int] | None = None
+        for number in sorted(range(len(self._relations)), key=self._least_rows.__getitem__):
+            if best is not None and best[0] < START_WEIGHT * self._least_rows[number]:
+                break
+            for start in self.starts([number]).values():
+                best = min(best or (math.inf, number), (_weight(start), number))
+        if best is None:
             raise NotForRows
+        return best[1]
+
+    def _has_one_row(self, number: int) -> bool:
+        return self._least_rows[number] <= 1 and any(start.rows <= 1 for start in self.starts([number]).values())
 
     def alone(self, number: int) -> plan.Node:
         """A relation under its own conditions."""
-        return push_into(self._relations[number], self._about({number}, range(len(self._conditions))))
+        return push_into(self._relations[number], self._own[number])
 
     def _about(self, relations: set[int], among: Iterable[int]) -> Conditions:
         """Returns the conditions, among those of the given indexes, that read only these relations."""
@@ -160,7 +205,7 @@ class _Chain:
 
     def after(self, first: int, current: PhysicalNode) -> PhysicalNode:
         """Joins all other relations to the rows of the first."""
-        named, starts, wanted = self._named, self.starts, self._wanted
+        named, wanted = self._named, self._wanted
         done = {first}
         while waiting := [number for number in range(len(self._relations)) if number not in done]:
             left_over = [index for index, relations in enumerate(named) if not relations <= done]
@@ -168,7 +213,7 @@ class _Chain:
             best: tuple[float, int, PhysicalNode] | None = None
             for number in waiting:
                 # a relation without a linking condition multiplies the rows, which pays only for a single row
-                if linked and number not in linked and (number not in starts or starts[number].rows > 1):
+                if linked and number not in linked and not self._has_one_row(number):
                     continue
                 conditions = self._about({*done, number}, left_over)
                 try:
@@ -208,7 +253,7 @@ def joined(
         if not may_hash or (hashed := _hashed(preparer, left, right, conditions, mode)) is None:
             raise
         return hashed
-    if not may_hash or nested.cost - left.cost <= LEAST_COST:
+    if not may_hash or nested.cost - left.cost <= LEAST_COST or _is_hash_hopeless(preparer, left, right, nested):
         return nested
     try:
         hashed = _hashed(preparer, left, right, conditions, mode)
@@ -234,6 +279,12 @@ def _is_loop_hopeless(preparer: Preparer, left: PhysicalNode, right: plan.Node, 
         return False
     statistics = preparer.statistics(table.id).column(sources[0]) if isinstance(sources[0], int) else None
     return statistics is not None and not statistics.null_fraction and not table.spread_by
+
+
+def _is_hash_hopeless(preparer: Preparer, left: PhysicalNode, right: plan.Node, nested: PhysicalNode) -> bool:
+    """Whether a cheap loop costs less than reading the table that a hash join would need. That is not planned then."""
+    cost = nested.cost + nested.once - left.cost - left.once
+    return cost <= GOOD_COST and cost < _least_rows(preparer, right, [])
 
 
 def _is_worth_the_risk(nested: PhysicalNode, hashed: PhysicalNode, wanted: Preference | None) -> bool:

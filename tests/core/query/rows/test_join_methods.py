@@ -1,9 +1,10 @@
-"""A loop is left unplanned only where a hash join would have won."""
+"""A way to join is left unplanned only where another would have won."""
 
 import pytest
 
 import phantomdb
-from phantomdb.core.query.rows import joins
+from phantomdb.core.query.rows import joins, scans
+from tests.support.spies import calls_of
 
 TABLES = """
 CREATE TABLE customer (id int PRIMARY KEY);
@@ -46,3 +47,20 @@ def test_the_plan_is_the_same_as_if_both_ways_were_compared(db, monkeypatch, res
     monkeypatch.setattr(joins, "_is_loop_hopeless", lambda *_: False)
     assert db.sql(text.replace("SELECT", "SELECT ALL")).fetchall() == shown
     assert loops
+
+
+@pytest.mark.parametrize(
+    ("rest", "whole_tables"),
+    [
+        ("JOIN sale s ON s.indexed = c.id JOIN refund r ON r.id = s.id WHERE c.id = 7", []),
+        ("LEFT JOIN sale s ON s.indexed = c.id WHERE c.id < 5", []),
+        ("JOIN sale s ON s.plain = c.id WHERE c.id = 7", ["sale"]),
+        ("JOIN sale s ON s.indexed = c.id", ["customer", "sale"]),
+    ],
+)
+def test_a_whole_table_is_planned_only_if_it_may_be_read(db, monkeypatch, rest, whole_tables):
+    text, planned = f"EXPLAIN SELECT c.id, s.kind FROM customer c {rest}", calls_of(monkeypatch, scans, "_cheapest")
+    shown = db.sql(text).fetchall()
+    assert sorted({scan.table.name for scan, _ in planned if not scan.conditions}) == whole_tables
+    monkeypatch.setattr(joins, "_least_rows", lambda *_: 0.0)
+    assert db.sql(text.replace("SELECT", "SELECT ALL")).fetchall() == shown
