@@ -11,10 +11,12 @@ from typing import TYPE_CHECKING, NamedTuple
 from phantomdb.core.catalog.objects import Domain, Table, View
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, VOLATILE, traits_of
-from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.plans.rewrite import parts_among, walk
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
+
+_SCANS: set[type[plan.Scan | plan.ViewScan]] = {plan.Scan, plan.ViewScan}
 
 
 class Effects(NamedTuple):
@@ -42,13 +44,10 @@ def _traits(waiting: list[plan.Part], policies: list[plan.Part], catalog: Catalo
     traits, seen, has_containers = 0, set[int](), False
     while waiting:
         traits |= traits_of((tree := waiting.pop(),))
-        for part in walk(tree):
-            if not has_containers and isinstance(part, plan.Expression) and (part.type.element or part.type.composite):
-                has_containers = True  # the checks of their parts are in no plan
-                domains = [item for item in catalog.objects.values() if isinstance(item, Domain)]
-                waiting += [check.condition.bound for domain in domains for check in domain.checks]
-            if not isinstance(part, plan.Scan | plan.ViewScan):
-                continue
+        if not has_containers and (has_containers := _has_containers(tree)):  # the checks of their parts are in no plan
+            domains = [item for item in catalog.objects.values() if type(item) is Domain]
+            waiting += [check.condition.bound for domain in domains for check in domain.checks]
+        for part in parts_among(tree, _SCANS):
             if (number := part.table if isinstance(part, plan.Scan) else part.view) not in seen:
                 seen.add(number)
                 if isinstance(relation := catalog.get(number), View):
@@ -56,3 +55,7 @@ def _traits(waiting: list[plan.Part], policies: list[plan.Part], catalog: Catalo
                 elif isinstance(relation, Table):
                     policies += [policy.using.bound for policy in relation.policies if policy.using is not None]
     return traits
+
+
+def _has_containers(tree: plan.Part) -> bool:
+    return any(part.type.element or part.type.composite for part in walk(tree) if isinstance(part, plan.Expression))

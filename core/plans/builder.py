@@ -183,6 +183,11 @@ class Builder:
         self._last_column += 1
         return plan.Column(type_, self._last_column, name)
 
+    def columns(self, types: Sequence[Type], names: Sequence[str]) -> list[plan.Column]:
+        """A new column for each type and name."""
+        first, self._last_column = self._last_column + 1, self._last_column + len(types)
+        return list(map(plan.Column, types, range(first, first + len(types)), names))
+
     def literal(self, value: Value, type_: Type | None = None) -> plan.Literal:
         """A constant. Without `type_` its Python class decides the type, and a str is untyped."""
         if type_ is not None:
@@ -704,9 +709,9 @@ class Builder:
 
     def kind_of(self, name: str, count: int) -> FunctionKind | None:
         """The kind of the function `name`; None if there is no such function."""
-        candidates = overloads(name)
-        fitting = [overload for overload in candidates if overload.accepts_count(count)] or candidates
-        return fitting[0].kind if fitting else None
+        if not (candidates := overloads(name)):
+            return None
+        return next((overload for overload in candidates if overload.accepts_count(count)), candidates[0]).kind
 
     def aggregate(
         self,

@@ -6,14 +6,16 @@ core/files/formats/fields.py has the conversion of each type.
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
+
+from msgspec import Struct
 
 from phantomdb.core._ext.kernels.dates import session_zone
 from phantomdb.core._ext.values.giving_up import WrongValue
 from phantomdb.core._ext.wire.field_reader import FieldReader, ValueReader
-from phantomdb.core._ext.wire.field_writer import WATCH_BYTE, WATCH_ESCAPES, RowWriter
+from phantomdb.core._ext.wire.field_writer import WATCH_BYTE, WATCH_ESCAPES, FieldWriter, RowWriter
 from phantomdb.core.catalog.system.types import type_modifier
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.files.formats.fields import reader_of, type_for, writer_of
@@ -31,7 +33,7 @@ if TYPE_CHECKING:
     from phantomdb.core.values.styles import Styles
 
 TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"  # as Bind says it for all values
-_COLUMN = struct.Struct(">IhIhih")
+_ORIGIN, _TYPE = struct.Struct(">xIh"), struct.Struct(">Ihih")  # of a column; the first byte ends its name
 _BY_SETTINGS = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.ARRAY, Kind.ANY)
 
 
@@ -46,7 +48,7 @@ def binary_flags(formats: bytes, count: int, what: str) -> list[bool]:
     return [bool(code) for code in codes] if len(codes) > 1 else [any(codes)] * count
 
 
-def depends_on_settings(types: Sequence[Type]) -> bool:
+def depends_on_settings(types: Iterable[Type]) -> bool:
     """Returns whether the text of one of the types may depend on the time zone, the current time or the catalog."""
     return any(type_.kind in _BY_SETTINGS or not type_.is_primitive for type_ in types)
 
@@ -68,39 +70,41 @@ class RowFormat:
         self.columns, self.styles = columns, styles
         names, types = columns or ((), ())
         flags = binary_flags(formats if columns else TEXT_FORMAT, len(types), "result")
-        self.oids = tuple(map(shown_oid, types))
         watch = WATCH_ESCAPES if is_dump(session) else WATCH_BYTE
+        keys = list(zip(map(id, types), flags, strict=True))  # the columns of a wide row repeat a few types
+        distinct = dict(zip(keys, types, strict=True))
+        made = {key: _field(type_, key[1], encoding, styles) for key, type_ in distinct.items()}
+        fields = [made[key] for key in keys]
+        self.oids = tuple([field.oid for field in fields])
         self.writer = RowWriter(
-            [writer_of(*column, encoding, styles) for column in zip(types, flags, strict=True)],
+            [field.writer for field in fields],
             session_zone,
-            bytes(
-                [watch * (not is_binary and may_hold_nul(type_)) for type_, is_binary in zip(types, flags, strict=True)]
-            ),
+            bytes([watch * field.may_hold_nul for field in fields]),
             partial(warning_for, session, (names, types), encoding),
         )
-        self.needs_context = depends_on_settings(types)
-        self.head = (
-            NO_DATA
-            if columns is None
-            else message(
-                b"T",
-                UINT16.pack(len(names))
-                + b"".join(
-                    [
-                        encoded(name.replace("\0", ""), encoding)
-                        + b"\0"
-                        + _COLUMN.pack(*origin, oid, _length(type_), type_modifier(shown_type(type_)), is_binary)
-                        for name, type_, oid, is_binary, origin in zip(
-                            names, types, self.oids, flags, origins or [(0, 0)] * len(names), strict=True
-                        )
-                    ]
-                ),
-            )
-        )
+        self.needs_context = depends_on_settings(distinct.values())
+        described = [
+            encoded(name.replace("\0", ""), encoding) + _ORIGIN.pack(*origin) + field.description
+            for name, origin, field in zip(names, origins or [(0, 0)] * len(names), fields, strict=True)
+        ]
+        self.head = NO_DATA if columns is None else message(b"T", UINT16.pack(len(names)) + b"".join(described))
 
 
-def _length(type_: Type) -> int:
-    return shown_type(type_).data_type.size
+class _Field(Struct):
+    """How the values of a type travel. `description`: the part of RowDescription that tells the type."""
+
+    oid: int
+    description: bytes
+    writer: FieldWriter
+    may_hold_nul: bool
+
+
+def _field(type_: Type, is_binary: bool, encoding: str, styles: Styles | None) -> _Field:
+    oid, shown = shown_oid(type_), shown_type(type_)
+    description = _TYPE.pack(oid, shown.data_type.size, type_modifier(shown), is_binary)
+    return _Field(
+        oid, description, writer_of(type_, is_binary, encoding, styles), not is_binary and may_hold_nul(type_)
+    )
 
 
 def oid_of_constant(value: object, *, is_text: bool) -> int:

@@ -25,7 +25,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import parameter_type
-from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.plans.rewrite import parts_among
 from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type
 from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.sql import settings
@@ -159,30 +159,26 @@ def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, 
 
 def origins(query: plan.Query) -> list[tuple[int, int]]:
     """Returns, for each column of a query, the oid of its table and its number there; zeros if it is computed."""
-    parts = list(walk(query.plan))
-    stored = {
-        item.column.id: (oid(scan.table), item.source)
-        for scan in parts
-        if isinstance(scan, plan.Scan)
-        for item in scan.columns
-        if isinstance(item.source, int) and item.source > 0
-    }
     renamed = {
         item.column.id: item.expression.id
-        for project in parts
-        if isinstance(project, plan.Project)
+        for project in parts_among(query.plan, {plan.Project})
         for item in project.items
-        if isinstance(item.expression, plan.Column)
+        if type(item.expression) is plan.Column
     }
-
-    def origin(number: int) -> tuple[int, int]:
-        for _ in renamed:
-            if renamed.get(number, number) == number:
-                break
-            number = renamed[number]
-        return stored.get(number, (0, 0))
-
-    return [origin(column.id) for column in query.columns]
+    numbers = [column.id for column in query.columns]
+    for _ in renamed:
+        if (earlier := list(map(renamed.get, numbers, numbers))) == numbers:
+            break
+        numbers = earlier
+    shown = set(numbers)
+    stored = {
+        item.column.id: (table, item.source)
+        for scan in parts_among(query.plan, {plan.Scan})
+        for table in [oid(scan.table)]
+        for item in scan.columns
+        if item.column.id in shown and isinstance(item.source, int) and item.source > 0
+    }
+    return [stored.get(number, (0, 0)) for number in numbers]
 
 
 def _columns(statement: plan.Statement) -> Columns | None:

@@ -7,7 +7,7 @@ are, so it has a limit for those too (_ext/rows/work_limit.pyx).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
@@ -15,7 +15,7 @@ from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import ROUTINE, facts
-from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.plans.rewrite import parts_among, walk
 from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.storage.sharding.router import NotNow
@@ -24,7 +24,7 @@ from phantomdb.core.values import JSON_TEXT, Kind
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
 
-_PARTS = (
+_PARTS = {  # that are always cheap
     plan.Scan,
     plan.Values,
     plan.Filter,
@@ -45,7 +45,18 @@ _PARTS = (
     plan.Column,
     plan.Field,
     plan.Case,
-)
+}
+# Any other expression only passes a value on.
+_GROWING: set[type[plan.Expression]] = {plan.Call, plan.AggregateCall, plan.Subquery}
+_DEFINING: set[type[plan.Node]] = {
+    plan.Project,
+    plan.Window,
+    plan.Aggregate,
+    plan.Values,
+    plan.SetOperation,
+    plan.CommonScan,
+    plan.TableFunction,
+}
 _OPERATIONS = {
     *COMPARISONS,
     *ARITHMETIC,
@@ -104,8 +115,11 @@ def is_brief(node: plan.Node | plan.Expression, catalog: Catalog | None = None, 
     call users' functions, whose bodies do so too."""
     if facts(node).traits & ROUTINE and not is_in_session:
         return False
-    searched = [] if catalog is None else list(_searched(node, catalog))
-    return _is_brief(node, lambda part: _is_cheap(part) or part in searched or _limits_itself(part))
+    if costly := [part for part in _costly_parts(node) if not _limits_itself(part)]:
+        searched = [] if catalog is None else list(_searched(node, catalog))
+        if not all(part in searched for part in costly):
+            return False
+    return _grows_little(node)
 
 
 def brief_rows(node: plan.Node, plan_count: int = 1) -> int:
@@ -115,14 +129,13 @@ def brief_rows(node: plan.Node, plan_count: int = 1) -> int:
 
 def _searched(node: plan.Node | plan.Expression, catalog: Catalog) -> Iterator[plan.Part]:
     """The conditions that the method of an index serves, with the casts of their given values."""
-    for part in walk(node):
-        match part:
-            case plan.Filter(input=plan.Scan(as_of=None) as scan):
-                if all(index.is_ordered for index in catalog.table(scan.table).indexes):
-                    continue
-                for condition in choose(catalog.table(scan.table), scan, conjuncts(part.condition)).searched:
-                    yield condition.whole
-                    yield from (value for value in condition.arguments if isinstance(value, plan.Cast))
+    for part in parts_among(node, {plan.Filter}):
+        if isinstance(scan := part.input, plan.Scan) and scan.as_of is None:
+            if all(index.is_ordered for index in catalog.table(scan.table).indexes):
+                continue
+            for condition in choose(catalog.table(scan.table), scan, conjuncts(part.condition)).searched:
+                yield condition.whole
+                yield from (value for value in condition.arguments if isinstance(value, plan.Cast))
 
 
 def _limits_itself(part: plan.Part) -> bool:
@@ -133,18 +146,21 @@ def _limits_itself(part: plan.Part) -> bool:
 
 def is_brief_setting(expression: plan.Expression) -> bool:
     """Whether a value that a policy takes from the user and the settings costs no more than their length."""
-    return not facts(expression).traits & ROUTINE and _is_brief(
-        expression, lambda part: _is_cheap(part) or _parses_json(part)
-    )
-
-
-def _is_brief(node: plan.Node | plan.Expression, is_cheap: Callable[[plan.Part], bool]) -> bool:
-    parts = list(walk(node))
-    if not all(map(is_cheap, parts)):
+    if facts(expression).traits & ROUTINE:
         return False
-    growth = _Growth(parts)
+    return all(map(_parses_json, _costly_parts(expression))) and _grows_little(expression)
+
+
+def _costly_parts(node: plan.Node | plan.Expression) -> list[plan.Part]:
+    return [part for part in walk(node) if type(part) not in _PARTS and not _is_cheap(part)]
+
+
+def _grows_little(node: plan.Node | plan.Expression) -> bool:
+    if not (growing := [part for part in parts_among(node, _GROWING) if part.type.kind not in _OF_FIXED_SIZE]):
+        return True
+    growth = _Growth(node)
     try:
-        return all(growth.of(part) < GROWTH_LIMIT for part in parts if isinstance(part, plan.Expression))
+        return all(growth.of(part) < GROWTH_LIMIT for part in growing)
     except RecursionError:
         return False
 
@@ -154,7 +170,7 @@ def _parses_json(part: plan.Part) -> bool:
 
 
 def _is_cheap(part: plan.Part) -> bool:
-    """Whether the time of the part, for one row, grows only as the length of its values."""
+    """Whether the time of a part that is not among _PARTS, for one row, grows only as the length of its values."""
     match part:
         case plan.Call() | plan.AggregateCall():
             return part.operation in _OPERATIONS or _is_cheap_call(part)
@@ -166,7 +182,7 @@ def _is_cheap(part: plan.Part) -> bool:
             return part.frame is None and (part.type.kind in _SHORT or part.call.operation in _PICKS)
         case plan.With():
             return all(table.recursive is None for table in part.tables)
-    return isinstance(part, _PARTS)
+    return False
 
 
 def _is_cheap_call(call: plan.Call | plan.AggregateCall) -> bool:
@@ -195,11 +211,11 @@ class _Growth:
 
     `a || a` doubles `a`, and nested subqueries can repeat that. So the growth follows the columns to their origins."""
 
-    def __init__(self, parts: Sequence[plan.Part]) -> None:
+    def __init__(self, node: plan.Node | plan.Expression) -> None:
         self._origins: dict[int, list[plan.Expression]] = {}  # by the id of a column
         self._known: dict[int, int] = {}  # by the identity of an expression
-        common = {table.id: table.outputs for part in parts if isinstance(part, plan.With) for table in part.tables}
-        for part in parts:
+        common = {table.id: table.outputs for part in parts_among(node, {plan.With}) for table in part.tables}
+        for part in parts_among(node, _DEFINING):
             for column, origin in _definitions(part, common):
                 if not (isinstance(origin, plan.Column) and origin.id == column.id):
                     self._origins.setdefault(column.id, []).append(origin)

@@ -10,6 +10,7 @@ from phantomdb.core.query.sessions.session import Session
 
 _ACTIONS = {"BEGIN": Session.begin, "COMMIT": Session.commit, "ROLLBACK": Session.rollback}
 TAGS = tuple(_ACTIONS)
+_NO_CATALOG = Catalog()
 
 
 class Control(Prepared):
@@ -19,7 +20,7 @@ class Control(Prepared):
     may_run_inline = False
 
     def __init__(self, tag: str, text: str) -> None:
-        self.catalog, self.tag, self._counter = Catalog(), tag, RunCounter("sql", text, is_sampled=False)
+        self.catalog, self.tag, self._counter = _NO_CATALOG, tag, RunCounter("sql", text, is_sampled=False)
         self._action, self._begins = _ACTIONS[tag], tag == "BEGIN"
         self._counter.is_part = True
 

@@ -40,7 +40,7 @@ from phantomdb.core.plans.facts import (
     facts,
     traits_of,
 )
-from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.plans.rewrite import parts_among, walk
 from phantomdb.core.query.engine import SharedCache
 from phantomdb.core.query.fast.dependencies import Dependencies
 from phantomdb.core.support.bounded import Bounded
@@ -80,8 +80,8 @@ def _with_indexes(statement: S, catalog: Catalog) -> S:
 
 
 def _bytes_of(statement: plan.Statement) -> int:
-    parts = walk(statement)
-    return sum([PART_BYTES + size_of(part.value) if isinstance(part, plan.Literal) else PART_BYTES for part in parts])
+    constants = parts_among(statement, {plan.Literal})
+    return PART_BYTES * len(list(walk(statement))) + sum([size_of(constant.value) for constant in constants])
 
 
 class PreparedQuery(PreparedRun):

@@ -333,7 +333,7 @@ def _of_its_level(binder: BaseExpressionBinder, call: OfGroups, position: int | 
     of an outer query belongs to that query, and must be allowed there."""
     scope, clause = binder.scope, binder.clause
     used = facts(call).columns
-    if used and not used & scope.numbers():
+    if used and scope.outer is not None and not used & scope.numbers():
         outer: Scope | None = scope.outer
         while outer is not None:
             if used & outer.numbers():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _XID = Type(Kind.INT, bits=64, name="xid")
+_ID, _NAME, _TYPE = map(attrgetter, ("id", "name", "type"))
 _JOINS = {
     "JOIN_INNER": plan.JoinKind.INNER,
     "JOIN_LEFT": plan.JoinKind.LEFT,
@@ -285,13 +287,12 @@ class FromBinder:
 
     def stored(self, table: Table, alias: str, as_of: plan.Expression | None = None) -> FromItem:
         """Binds all columns of a table; the optimizer drops unused ones."""
-        relation = Relation(alias, [], self._schema(table, alias), table.id)
-        columns, scanned = [], []
-        for stored in table.columns:
-            columns.append(column := self.builder.column(stored.type, stored.name))
-            scanned.append(plan.ScanColumn(column, stored.id))
-            relation.columns.append((stored.name, column))
-            relation.sources[column.id] = stored.id
+        ids, names = list(map(_ID, table.columns)), list(map(_NAME, table.columns))
+        columns = self.builder.columns(list(map(_TYPE, table.columns)), names)
+        scanned, sources = list(map(plan.ScanColumn, columns, ids)), dict(zip(map(_ID, columns), ids, strict=True))
+        relation = Relation(
+            alias, list(zip(names, columns, strict=True)), self._schema(table, alias), table.id, sources
+        )
         if self.queries.asks_system_columns:
             key = self.builder.column(BYTES, "ctid")
             scanned.append(plan.ScanColumn(key, plan.ROW_KEY))

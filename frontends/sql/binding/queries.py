@@ -10,6 +10,8 @@ are known, `Grouping` puts columns of the Aggregate where the aggregates and the
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import compress
+from operator import is_not
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -37,7 +39,7 @@ from phantomdb.frontends.sql.binding.grouping import Grouping, told_apart
 from phantomdb.frontends.sql.binding.locks import bind_locks
 from phantomdb.frontends.sql.binding.recursion import in_order, relation_names, require_ending
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
-from phantomdb.frontends.sql.binding.select_list import Outputs, output_type, referenced_item, select_item
+from phantomdb.frontends.sql.binding.select_list import Outputs, output_types, referenced_item, select_item
 from phantomdb.frontends.sql.binding.set_returning import with_set_calls
 from phantomdb.frontends.sql.binding.windows import extract_windows, named_windows
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
@@ -320,9 +322,9 @@ class QueryBinder(BaseQueryBinder):
         tree = plan.Filter(source.plan, where) if where is not None else source.plan
         binder = ExpressionBinder(self, source.scope, c.SELECT, windows)
         source.scope.has_grouping_sets = any("GroupingSet" in node for node in body.get("groupClause", ()))
-        listed = [(target, item) for target in body.get("targetList", ()) for item in select_item(target, binder)]
-        types = [output_type(target, value, binder) for target, (_, value) in listed]
-        items = told_apart(self, source.scope, [item for _, item in listed], body.get("groupClause", []))
+        listed = [(target, select_item(target, binder)) for target in body.get("targetList", ())]
+        types = [type_ for target, own in listed for type_ in output_types(target, own, binder)]
+        items = told_apart(self, source.scope, [item for _, own in listed for item in own], body.get("groupClause", []))
         having = None
         if "havingClause" in body:
             having = ExpressionBinder(self, source.scope, c.HAVING, windows).condition(body["havingClause"])
@@ -386,19 +388,15 @@ class QueryBinder(BaseQueryBinder):
         distinct_on: Sequence[plan.Expression],
         kept: Sequence[plan.Column],
     ) -> tuple[plan.Node, tuple[plan.Column, ...]]:
-        """Adds Project, Distinct and Sort to the plan. `types`: see output_type(). `kept`: columns of the input that
+        """Adds Project, Distinct and Sort to the plan. `types`: see output_types(). `kept`: columns of the input that
         stay in the output."""
-        items: list[plan.Item] = []
-        columns: list[plan.Column] = []
-        by_expression: dict[plan.Expression, plan.Column] = {}
-        for name, type_, value in zip(names, types, values, strict=True):
-            typed = self.builder.resolve_type(value)
-            column = self.builder.column(type_ or typed.type, name)
-            if typed is not value and isinstance(value, (plan.Literal, plan.Parameter)):
+        typed = list(map(self.builder.resolve_type, values))
+        columns = self.builder.columns([type_ or value.type for type_, value in zip(types, typed, strict=True)], names)
+        items = list(map(plan.Item, columns, typed))
+        for column, value in compress(zip(columns, values, strict=True), map(is_not, typed, values)):
+            if isinstance(value, (plan.Literal, plan.Parameter)):
                 self.untyped[column.id] = value
-            items.append(plan.Item(column, typed))
-            columns.append(column)
-            by_expression.setdefault(typed, column)
+        by_expression = dict(zip(typed[::-1], columns[::-1], strict=True)) if order or distinct_on else {}
         hidden = [plan.Item(column, column) for column in kept]
 
         def column_of(expression: plan.Expression, clause: str) -> plan.Expression:

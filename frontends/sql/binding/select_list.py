@@ -88,6 +88,11 @@ def output_type(target: pg.Node, value: plan.Expression, binder: BaseExpressionB
     return written_type(target["ResTarget"]["val"], value, binder)
 
 
+def output_types(target: pg.Node, columns: NamedColumns, binder: BaseExpressionBinder) -> list[Type | None]:
+    """Returns output_type() of each column of an item. Those of `*` have no cast."""
+    return [output_type(target, columns[0][1], binder)] if len(columns) == 1 else [None] * len(columns)
+
+
 def written_type(node: pg.Node, value: plan.Expression, binder: BaseExpressionBinder) -> Type | None:
     """Returns output_type() of any expression."""
     cast = node.get("TypeCast")
