@@ -110,7 +110,7 @@ def with_default_grants(
 
 def with_defaults_applied(before: Catalog, catalog: Catalog) -> Catalog:
     """Gives the objects that are new in `catalog` their default grants."""
-    for number in list(catalog.objects.differences(before.objects)):
+    for number in catalog.objects.differences(before.objects):
         item = catalog.get(number)
         if before.get(number) is not None or not isinstance(item, SchemaObject | Schema):
             continue

@@ -81,7 +81,7 @@ def add_column(
             f"a table has at most {MAX_TABLE_COLUMNS} columns, dropped ones included", table=of.name
         )
     fill = fill or definition.generated is not None or definition.sequence is not None
-    column = replace(new_column(of.name, of.columns, of.next_column_id, definition), missing=None if fill else missing)
+    column = replace(new_column(of.name, (), of.next_column_id, definition), missing=None if fill else missing)
     after = replace(
         of, columns=(*of.columns, column), record_columns=(*of.record_columns, column.id), next_column_id=column.id + 1
     )

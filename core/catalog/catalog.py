@@ -2,7 +2,7 @@
 
     after = catalog.with_object(table)           catalog itself stays as it was
 
-A copy shares almost everything with the original (maps.py). Relations (tables, views, sequences) and indexes, including
+A copy shares almost everything with the original. Relations (tables, views, sequences) and indexes, including
 those of primary keys, share one name space in each schema, as in PostgreSQL. The catalog keeps that name space, and
 answers the two questions that arise before an object is dropped: which objects use it, and how.
 
@@ -18,11 +18,14 @@ import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
-from itertools import repeat
+from itertools import chain, compress, repeat
+from operator import is_not
 from typing import Any, NamedTuple, TypeVar, cast
 
+from msgspec.structs import replace
+
+from phantomdb.core._ext.plans.maps import PersistentMap
 from phantomdb.core.catalog.kinds import KINDS, duplicate_error
-from phantomdb.core.catalog.maps import PersistentMap
 from phantomdb.core.catalog.objects import (
     DEFAULT_DATABASE,
     DEFAULT_SCHEMA,
@@ -83,6 +86,14 @@ class NewerRights(NamedTuple):
     unusable: frozenset[int]  # the relations whose new rules need definitions that this catalog lacks
 
 
+class Mentions(NamedTuple):
+    """Which ids occur in which of the `objects`, in both directions: kinds/dependencies.py."""
+
+    objects: PersistentMap[int, CatalogObject]
+    by_user: PersistentMap[int, frozenset[int]]
+    users: PersistentMap[int, frozenset[int]]
+
+
 class Catalog:
     """Use the methods below for look-ups. `objects`: by id; never modify it. `new_id`: returns an id that no object has
     had or will have."""
@@ -114,8 +125,8 @@ class Catalog:
         self._listed: dict[int, list[CatalogObject]] = {}  # the databases, roles and schemas, by scope; likewise
         self.rights: dict[object, Any] = {}  # by role: core/access/rights.py
         self.newer_rights: NewerRights | None = None
-        # Of kinds/dependencies.py, by id. All catalogs that are derived from this one share it.
-        self.mentions: dict[int, tuple[CatalogObject, frozenset[int]]] = {}
+        # Those of relations (True) and of other objects. All catalogs that are derived from this one share them.
+        self.mentions: dict[bool, Mentions] = {}
         items = list(objects)
         self._operators = [item for item in items if isinstance(item, Operator)]  # few, and mostly none
         self._has_roles = any(isinstance(item, RoleDefinition) for item in items)
@@ -509,7 +520,7 @@ class Catalog:
                     raise duplicate_error(item, name[1])
                 seen.add(name)
             after._names = self._names.changed(kept - seen, zip(seen - kept, repeat(number)))
-        used, old_used = used_by(item), used_by(old)
+        used, old_used = uses_if_changed(item, old)
         if used != old_used:
             left = {of: self._users[of] - {number} for of in old_used - used}
             after._users = self._users.changed(left, [(of, users) for of, users in left.items() if users])
@@ -574,14 +585,13 @@ def names_of(item: CatalogObject | None) -> tuple[_Name, ...]:
 def used_by(item: CatalogObject | None) -> frozenset[int]:
     """Ids of the objects that this one cannot exist without."""
     if isinstance(item, Table):
+        columns = [column for column in item.columns if column.sequence or column.domain or column.element_domain]
         return frozenset(
             [
                 *(key.target for key in item.foreign_keys),
                 *(number for policy in item.policies for number in policy.depends_on),
                 *(item.materialized.depends_on if item.materialized is not None else ()),
-                *(column.sequence for column in item.columns if column.sequence is not None),
-                *(column.domain for column in item.columns if column.domain is not None),
-                *(column.element_domain for column in item.columns if column.element_domain is not None),
+                *(number for one in columns for number in (one.sequence, one.domain, one.element_domain) if number),
             ]
         )
     if isinstance(item, View):
@@ -589,6 +599,22 @@ def used_by(item: CatalogObject | None) -> frozenset[int]:
     if isinstance(item, SequenceObject) and item.owner is not None:
         return frozenset((item.owner[0],))
     return frozenset()
+
+
+def uses_if_changed(new: CatalogObject | None, old: CatalogObject | None) -> tuple[frozenset[int], frozenset[int]]:
+    """Returns used_by() of both versions of an object; two empty sets if what has changed uses the same as before."""
+    if new is not None and old is not None and used_by(changed_part(new, old)) == used_by(changed_part(old, new)):
+        return frozenset(), frozenset()
+    return used_by(new), used_by(old)
+
+
+def changed_part(item: T, other: object) -> T:
+    """Returns a table without the columns that another version of it has in the same places; any other object as it is.
+    What follows from a definition then costs only as much as the columns that it changes."""
+    if not (isinstance(item, Table) and isinstance(other, Table)):
+        return item
+    are_changed = map(is_not, item.columns, chain(other.columns, repeat(None)))
+    return cast("T", replace(item, columns=tuple(compress(item.columns, are_changed)), record_columns=()))
 
 
 def changed_keys(old: CatalogObject | None, new: CatalogObject | None) -> tuple[set[ForeignKey], set[ForeignKey]]:

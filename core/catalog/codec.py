@@ -21,6 +21,7 @@ from collections.abc import Callable, Collection
 from decimal import Decimal, InvalidOperation
 from enum import Enum
 from functools import cache, lru_cache, partial
+from itertools import repeat
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from msgspec import NODEFAULT, Raw, Struct, msgpack
@@ -153,8 +154,8 @@ def _tagged(value: object, depth: int) -> object:
         raise StatementTooComplex
     if type(value) is Type and not (value.element or value.parts or value.user_type):
         return _encoded_type(value, value.name)
-    if kind is tuple or kind is list:
-        return _tagged_items("t" if kind is tuple else "l", cast("tuple[object, ...]", value), depth - 1)
+    if type(value) is tuple or type(value) is list:
+        return _tagged_items("t" if kind is tuple else "l", value, depth - 1)
     if kind is dict:
         mapping: dict[object, object] = {}
         for key, item in cast("dict[object, object]", value).items():
@@ -164,7 +165,7 @@ def _tagged(value: object, depth: int) -> object:
         return mapping
     if type(value) is plan.ProjectSet:
         return _tagged(as_stored(value), depth)
-    if (kind in _OF_TABLES and depth == _DEPTH_IN_TABLES) or kind is resolved.Resolved:
+    if kind is resolved.Resolved:
         return _encoded_part(value, depth)
     if cached := _tags().get(kind):
         return _tagged_fields(value, _shape(cached), depth - 1)
@@ -195,6 +196,11 @@ def _encoded_part(part: object, depth: int) -> Raw:
 
 def _tagged_items(tag: str, items: Collection[object], depth: int) -> list[object]:
     tagged: list[object] = [tag]
+    kinds = set(map(type, items))
+    if kinds == {int} and min(numbers := cast("Collection[int]", items)) >= _INT_MIN and max(numbers) <= _INT_MAX:
+        return [tag, *items]
+    if depth == _DEPTH_IN_TABLES and kinds <= _OF_TABLES:
+        return [tag, *map(_encoded_part, items, repeat(depth))]
     for item in items:  # not a comprehension: it would add a call to each level
         tagged.append(_tagged(item, depth))
     return tagged
@@ -378,8 +384,8 @@ def _check_of(hint: Any) -> Check:
             or (takes_uuids and (is_uuid(value) or isinstance(value, datetime.date)))
         )
     if origin is tuple and arguments[-1] is ...:
-        each = _check_of(arguments[0])
-        return lambda value: type(value) is tuple and all(map(each, value))
+        each, usual = _check_of(arguments[0]), {arguments[0]}
+        return lambda value: type(value) is tuple and (usual.issuperset(map(type, value)) or all(map(each, value)))
     if origin is tuple:
         every = tuple(map(_check_of, arguments))
         return lambda value: (

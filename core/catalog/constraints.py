@@ -8,7 +8,7 @@ constraint is a unique index that is marked as a constraint, and an exclusion co
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Sequence
 
 from msgspec.structs import replace
 
@@ -599,9 +599,9 @@ def _check_count(columns: Sequence[object], what: str, table: Table) -> None:
         )
 
 
-def require_columns(table: Table, ids: Iterable[int]) -> None:
+def require_columns(table: Table, ids: Collection[int]) -> None:
     """Raises UndefinedColumn unless the table has them all."""
-    there = {column.id for column in table.columns}
+    there = {column.id for column in table.columns} if ids else ()
     for number in ids:
         if number not in there:
             raise UndefinedColumn(f'column {number} of relation "{table.name}" does not exist', table=table.name)

@@ -19,7 +19,7 @@ from phantomdb.core.catalog.alteration import can_change_in_place
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts, with_parts_replaced
 from phantomdb.core.catalog.kinds import describe
-from phantomdb.core.catalog.kinds.dependencies import mentions
+from phantomdb.core.catalog.kinds.dependencies import mentioning
 from phantomdb.core.catalog.kinds.renaming import replace_object
 from phantomdb.core.catalog.objects import CatalogObject, Column, Domain, Index, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, ConvertColumn, DropStatistics, RebuildIndex, RowWork, UpdateRows
@@ -116,8 +116,7 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
     if old not in labels:
         raise InvalidParameterValue(f'"{old}" is not an existing enum label')
     _check_label(new, labels)
-    items = list(catalog.objects.values())
-    users = [item for item, numbers in zip(items, mentions(catalog, items), strict=True) if enumeration.id in numbers]
+    users = mentioning(catalog, [enumeration.id])
     for item in users:
         if isinstance(item, Domain) and _enumeration_of(item.type) is None and _uses(item.type, enumeration):
             raise FeatureNotSupported(

@@ -13,10 +13,12 @@ lock alike, and definitions of unrelated objects do not meet.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import compress
+from operator import ne
 
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
-from phantomdb.core.catalog.catalog import Catalog, changed_keys, names_of, scope_of, used_by
+from phantomdb.core.catalog.catalog import Catalog, changed_keys, names_of, scope_of, uses_if_changed
 from phantomdb.core.catalog.codec import encode
 from phantomdb.core.catalog.objects import (
     CatalogObject,
@@ -106,7 +108,7 @@ def _changes_rights(old: CatalogObject | None, new: CatalogObject | None) -> boo
 def _may_rely_on(before: Catalog, after: Catalog, changed: list[int], others: list[int]) -> bool:
     """Whether the objects that `after` has changed may need one of the `others` as it was `before`. Roles and schemas
     are known by their names, so any object may need them."""
-    from phantomdb.core.catalog.kinds.dependencies import BY_NAME, mentions
+    from phantomdb.core.catalog.kinds.dependencies import BY_NAME, mentioned_in
 
     old = [item for item in map(before.get, others) if item is not None]
     if not old:
@@ -114,7 +116,7 @@ def _may_rely_on(before: Catalog, after: Catalog, changed: list[int], others: li
     if any(isinstance(item, RoleDefinition | Database | Schema) for item in old):
         return True
     ids = {BY_NAME, *(item.id for item in old)}
-    return not all(map(ids.isdisjoint, mentions(after, list(filter(None, map(after.get, changed))))))
+    return not all(map(ids.isdisjoint, map(mentioned_in, filter(None, map(after.get, changed)))))
 
 
 def _all_locks(before: Catalog, after: Catalog, changed: list[int]) -> dict[tuple[Target, Mode], None]:
@@ -131,7 +133,8 @@ def _locks_of(before: Catalog, after: Catalog, changed: int) -> Iterator[tuple[T
     old, new = before.get(changed), after.get(changed)
     for scope, name in set(names_of(old)) ^ set(names_of(new)):
         yield ("catalog", f"{scope} {name}".encode()), Mode.EXCLUSIVE
-    for number in used_by(new) - used_by(old):
+    used, old_used = uses_if_changed(new, old)
+    for number in used - old_used:
         if isinstance(before.get(number), Table | View | Sequence):
             yield ("relation", number), Mode.ACCESS_SHARE
     if new is not None:
@@ -178,11 +181,8 @@ def _locks_on_parents(before: Catalog, after: Catalog, changed: list[int]) -> It
 def _mode_of_change(old: Table | View | Sequence, new: CatalogObject | None) -> Mode | None:
     if new is None or type(new) is not type(old):
         return Mode.ACCESS_EXCLUSIVE
-    modes = [
-        _mode_of_field(old, name, getattr(old, name), getattr(new, name))
-        for name in old.__struct_fields__
-        if getattr(old, name) != getattr(new, name)
-    ]
+    changed = compress(old.__struct_fields__, map(ne, astuple(old), astuple(new)))
+    modes = [_mode_of_field(old, name, getattr(old, name), getattr(new, name)) for name in changed]
     return max(filter(None, modes), default=None)
 
 

@@ -10,7 +10,8 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.catalog import Catalog, changed_part
+from phantomdb.core.catalog.kinds.dependencies import mentioning
 from phantomdb.core.catalog.objects import Function, Table, View
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.properties import Operation
@@ -30,7 +31,9 @@ def with_row_types_followed(before: Catalog, after: Catalog) -> Catalog:
     FeatureNotSupported if a column that a view reads has another type."""
     for number in after.objects.differences(before.objects):
         old, new = before.get(number), after.get(number)
-        if not isinstance(old, Table) or not isinstance(new, Table) or _shape(old) == _shape(new):
+        if not isinstance(old, Table) or not isinstance(new, Table):
+            continue
+        if _shape(changed_part(old, new)) == _shape(changed_part(new, old)):
             continue
         for view, functions in list(_callers(after, old)):
             for position, (column, _) in enumerate(_shape(old)):
@@ -54,7 +57,7 @@ def _callers(catalog: Catalog, table: Table) -> Iterator[tuple[View, set[int]]]:
     """Each view that calls functions which return the table's rows, with the ids of all such functions."""
     functions = {
         item.id
-        for item in catalog.objects.values()
+        for item in (mentioning(catalog, [table.id], with_relations=False) if catalog.has_functions else ())
         if isinstance(item, Function) and item.result.composite is not None and item.result.composite.id == table.id
     }
     for item in catalog.objects.values() if functions else ():

@@ -31,7 +31,7 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-from phantomdb.core.catalog.catalog import IMPLIED, Catalog, changed_keys, joined_version
+from phantomdb.core.catalog.catalog import IMPLIED, Catalog, changed_keys, changed_part, joined_version
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.keys import (
     CATALOG_PREFIX,
@@ -188,7 +188,7 @@ def _save_object(keys: TransactionKeySpace, old: CatalogObject | None, item: Cat
     keys.put(object_key(item.id), data)
     if meanings := _meanings_of(item):
         keys.put(meanings_key(item.id), encode((crc32(data), *meanings)))
-    elif _meanings_of(old):
+    elif old is not None and _meanings_of(changed_part(old, item)):  # the columns that stay have none
         keys.delete(meanings_key(item.id))
 
 
@@ -440,7 +440,7 @@ class CatalogCache:
         if allowed == store.format == FORMAT_VERSION:
             return
         for item in filter(None, map(catalog.objects.get, catalog.objects.differences(before.objects))):
-            newer = newer_part(encoded(_with_new_columns_only(item, before.objects.get(item.id))))
+            newer = newer_part(encoded(changed_part(item, before.objects.get(item.id))))  # the rest has been checked
             data = encoded(item)
             is_older = newer is None or newer[0] <= FORMAT_OF_TYPES
             if is_older and b"plan." in data and (b"form" in data or b"Enumeration" in data):  # few, so it loads late
@@ -489,14 +489,6 @@ def _require_independent(transaction: KeyTransaction, own: Catalog, stored: Cata
     assert isinstance(start, Catalog)
     if stored.version != start.version and not are_independent(start, own, stored, is_late=is_late):
         raise RetryableConflict("a related definition has changed since the snapshot; run the transaction again")
-
-
-def _with_new_columns_only(item: CatalogObject, old: CatalogObject | None) -> CatalogObject:
-    """A changed table without the columns that it already had, whose format has been checked before."""
-    if not (isinstance(item, Table) and isinstance(old, Table)):
-        return item
-    known = set(map(id, old.columns))
-    return replace(item, columns=tuple([column for column in item.columns if id(column) not in known]))
 
 
 def _has_twin(function: Function, catalog: Catalog) -> bool:

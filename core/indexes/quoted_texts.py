@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.catalog import changed_part
 from phantomdb.core.catalog.objects import Column, Index, IndexColumn, StoredExpression, Table
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.access import Access, Request
@@ -92,7 +93,7 @@ def is_quoted(table: Table) -> bool:
 
 def with_todays_texts(table: Table, old: Table | None) -> Table:
     """A changed table, marked as having no quotes if these are the first texts that it stores."""
-    is_first = is_quoted(table) and (old is None or not is_quoted(old))
+    is_first = is_quoted(changed_part(table, old)) and (old is None or not is_quoted(old))
     return replace(table, has_unquoted_texts=True) if is_first else table
 
 

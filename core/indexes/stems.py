@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.catalog import changed_part
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.objects import Column, Index, Table
 from phantomdb.core.functions.properties import Operation
@@ -74,7 +75,7 @@ def has_outdated_stems(table: Table) -> bool:
 
 def with_stemmer(table: Table, old: Table | None) -> Table:
     """A changed table, with today's stemmer if it has held no stems before."""
-    if holds_stems(table) and (old is None or not holds_stems(old)):
+    if holds_stems(changed_part(table, old)) and (old is None or not holds_stems(old)):
         return replace(table, stemmer=todays_stemmer())
     return table
 

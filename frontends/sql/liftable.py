@@ -88,7 +88,7 @@ def liftable(statement: Statement, names: Names) -> Liftable:
 
 def changes_liftable(before: Catalog, after: Catalog) -> bool:
     """Whether a definition may have changed which constants can become parameters."""
-    numbers = list(after.objects.differences(before.objects))
+    numbers = after.objects.differences(before.objects)
     old, new = ([catalog.get(number) for number in numbers] for catalog in (before, after))
     return any(map(_decides_constants, old + new)) or _indexed(old) != _indexed(new)
 

@@ -10,15 +10,17 @@ A DROP with CASCADE removes the part that uses the dropped object, and the whole
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
+from phantomdb.core._ext.plans.maps import PersistentMap
 from phantomdb.core.catalog import objects, resolved
-from phantomdb.core.catalog.catalog import Catalog, container_of, relation_named
+from phantomdb.core.catalog.catalog import Catalog, Mentions, Relation, container_of, relation_named
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.extensions import EXTENSIONS, extension_used_by, is_always_there
 from phantomdb.core.catalog.kinds import KINDS, describe
@@ -62,8 +64,7 @@ _WITHOUT_IDS = frozenset(
     {Column, objects.StoredExpression, plan.Column, plan.Literal, plan.ScanColumn, plan.Item}
     | {resolved.Resolved, resolved.ColumnName, resolved.Label, resolved.Alias}
 )
-SPARE_MENTIONS = 1000  # of objects that are gone, which mentions() may keep
-BY_NAME = -1  # in mentions(): some relation or extension
+BY_NAME = -1  # in mentioned_in(): some relation or extension
 
 
 class Dependency(NamedTuple):
@@ -116,22 +117,36 @@ def _required_by(item: CatalogObject) -> str:
     return EXTENSIONS[item.name].requires if isinstance(item, Extension) and item.name in EXTENSIONS else ""
 
 
-def mentions(catalog: Catalog, items: Sequence[CatalogObject]) -> list[frozenset[int]]:
-    """For each object of the catalog, the ids that occur anywhere in it: all that dependencies() finds but its
-    container, and those of the objects that it has a copy of. BY_NAME stands for those that are looked up by a name.
-    This follows from the object alone, so it is kept for all catalogs that have the object, also after a rollback."""
-    known, found = catalog.mentions, list[frozenset[int]]()
-    for item in items:
-        if (entry := known.get(item.id)) is None or entry[0] is not item:
-            entry = known[item.id] = item, _mentioned(item)
-        found.append(entry[1])
-    if len(known) > 2 * len(catalog.objects) + SPARE_MENTIONS:
-        for number in [number for number in list(known) if number not in catalog.objects]:
-            known.pop(number, None)
-    return found
+def mentioning(catalog: Catalog, ids: Collection[int], *, with_relations: bool = True) -> list[CatalogObject]:
+    """The objects for which mentioned_in() has one of the ids, in the order of their own. Tables and views take long to
+    search, so they can be left out."""
+    indexes = [_mentions(catalog, of_relations).users for of_relations in {False, with_relations}]
+    users = {user for index in indexes for number in ids for user in index.get(number, ())}
+    return [catalog.objects[user] for user in sorted(users)]
 
 
-def _mentioned(item: CatalogObject) -> frozenset[int]:
+def _mentions(catalog: Catalog, of_relations: bool) -> Mentions:
+    """Those of the catalog's relations, or of its other objects. They are made from the ones that were asked for last,
+    by searching the objects that differ."""
+    known = catalog.mentions.get(of_relations) or Mentions(PersistentMap(), PersistentMap(), PersistentMap())
+    changed = catalog.objects.differences(known.objects)
+    gone = [number for number in changed if number in known.by_user]
+    items = filter(None, map(catalog.get, changed))
+    found = {item.id: mentioned_in(item) for item in items if isinstance(item, Relation) is of_relations}
+    toggled: defaultdict[int, set[int]] = defaultdict(set)  # by id, the users that it gains or loses
+    for user in {*gone, *found}:
+        for number in known.by_user.get(user, frozenset()) ^ found.get(user, frozenset()):
+            toggled[number].add(user)
+    now = {number: known.users.get(number, frozenset()) ^ users for number, users in toggled.items()}
+    unused = [number for number, users in now.items() if not users]
+    users = known.users.changed(unused, [(number, users) for number, users in now.items() if users])
+    catalog.mentions[of_relations] = made = Mentions(catalog.objects, known.by_user.changed(gone, found.items()), users)
+    return made
+
+
+def mentioned_in(item: CatalogObject) -> frozenset[int]:
+    """The other ids that occur anywhere in an object: all that dependencies() finds but its container, and those of the
+    objects that it has a copy of. BY_NAME stands for those that are looked up by a name."""
     found: set[int | None] = {number for number, _ in _wholes(item)}
     if _required_by(item):
         found.add(BY_NAME)
@@ -143,7 +158,7 @@ def _mentioned(item: CatalogObject) -> frozenset[int]:
             names_index = isinstance(node, resolved.ObjectConstant) and node.index
             if names_index or named_by(node) is not None or extension_used_by(node):
                 found.add(BY_NAME)
-    return frozenset(filter(None, found))
+    return frozenset(filter(None, found - {item.id}))
 
 
 def _wholes(item: CatalogObject) -> Iterator[tuple[int, bool]]:

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Sequence
-from functools import cached_property
-from typing import get_args
 
 from msgspec.structs import replace
 
@@ -24,7 +22,7 @@ from phantomdb.core.catalog.dependencies import (
     without_keys_to,
 )
 from phantomdb.core.catalog.kinds import describe
-from phantomdb.core.catalog.kinds.dependencies import BY_NAME, Default, Dependency, Field, dependencies, mentions
+from phantomdb.core.catalog.kinds.dependencies import BY_NAME, Default, Dependency, Field, dependencies, mentioning
 from phantomdb.core.catalog.objects import (
     CatalogObject,
     Check,
@@ -49,8 +47,6 @@ from phantomdb.core.catalog.triggers import uses_column as trigger_uses
 from phantomdb.core.catalog.views import with_default
 from phantomdb.core.catalog.work import Change, DropRange, RowWork
 from phantomdb.core.errors.statements import DependentObjects
-
-_RELATIONS = frozenset(get_args(Relation))
 
 
 def drop_objects(
@@ -99,33 +95,13 @@ class _Users:
             return (next(dependencies(self._catalog, owner)) for owner in owners)
         goes_with_table = isinstance(item, objects.Sequence) and item.owner is not None and item.owner[0] in doomed
         may_be_named = isinstance(item, objects.Sequence) and not goes_with_table and self._search_path is not None
-        if isinstance(item, Relation) and not may_be_named:
-            owners = self._catalog.users(item.id)
-        else:
-            owners = self._among(self._relation_users, item)
-        owners += self._among(self._other_users, item)
+        ids = (item.id, BY_NAME) if isinstance(item, Relation | Extension) else (item.id,)
+        are_known = isinstance(item, Relation) and not may_be_named  # the relations that use it
+        owners = self._catalog.users(item.id) if are_known else []
+        users = mentioning(self._catalog, ids, with_relations=not are_known)
+        owners += sorted(users, key=lambda user: not isinstance(user, Relation))
         owners = [owner for owner in owners if not (isinstance(owner, Table) and owner.id in doomed)]
         return (dependency for owner in owners for dependency in self._dependencies(owner).get(item.id, ()))
-
-    def _among(self, users: dict[int, set[int]], item: CatalogObject) -> list[CatalogObject]:
-        """Returns those that may use the object, in the order of their ids."""
-        by_name = users[BY_NAME] if isinstance(item, Relation | Extension) else ()
-        return [self._catalog.objects[number] for number in sorted(users[item.id].union(by_name))]
-
-    @cached_property
-    def _relation_users(self) -> dict[int, set[int]]:
-        return self._by_mentioned([item for item in self._catalog.objects.values() if type(item) in _RELATIONS])
-
-    @cached_property
-    def _other_users(self) -> dict[int, set[int]]:
-        return self._by_mentioned([item for item in self._catalog.objects.values() if type(item) not in _RELATIONS])
-
-    def _by_mentioned(self, owners: Sequence[CatalogObject]) -> dict[int, set[int]]:
-        users: dict[int, set[int]] = defaultdict(set)
-        for owner, numbers in zip(owners, mentions(self._catalog, owners), strict=True):
-            for number in numbers:
-                users[number].add(owner.id)
-        return users
 
     def _dependencies(self, owner: CatalogObject) -> dict[int, list[Dependency]]:
         """Returns the dependencies of one object, by the id of what they need."""

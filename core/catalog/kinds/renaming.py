@@ -10,7 +10,7 @@ from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.dependencies import with_parts_replaced
 from phantomdb.core.catalog.kinds import duplicate_error, kind_of
-from phantomdb.core.catalog.kinds.dependencies import mentions
+from phantomdb.core.catalog.kinds.dependencies import mentioning
 from phantomdb.core.catalog.objects import CatalogObject, Schema
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.types import UserRange
@@ -44,8 +44,8 @@ def replace_object(catalog: Catalog, named: CatalogObject) -> Change:
     def replacement(part: Any) -> CatalogObject | None:
         return named if type(part) is type(named) and part.id == named.id else None
 
-    items = list(catalog.objects.values())
-    for item, numbers in zip(items, mentions(catalog, items), strict=True):
-        if named.id in numbers and (after := with_parts_replaced(item, replacement)) is not item:
+    users, catalog = mentioning(catalog, [named.id]), catalog.with_object(named)
+    for item in users:
+        if (after := with_parts_replaced(item, replacement)) is not item:
             catalog = catalog.with_object(after)
     return Change(catalog)

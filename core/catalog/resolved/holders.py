@@ -6,10 +6,11 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts, with_parts_replaced
-from phantomdb.core.catalog.objects import Column, Function, StoredExpression, TriggerStep, View
+from phantomdb.core.catalog.objects import Column, Function, StoredExpression, Table, TriggerStep, View
 from phantomdb.core.catalog.resolved import ColumnName, Resolved
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
@@ -41,6 +42,8 @@ def holders(item: object) -> list[Holder]:
         found.append(holder)
         return holder
 
+    if isinstance(item, Table):
+        item = replace(item, columns=tuple([one for one in item.columns if one.default or one.generated]))
     with_holders(item, note)
     return found
 

@@ -89,7 +89,7 @@ def _with_owners(session: SessionState, before: Catalog, change: Change, least: 
     """Returns the change with the owners of its objects, and the least role that may save it. That role is None if
     the change has passed the check for a role of CREATE ROLE."""
     identity = session.identity
-    numbers = list(change.catalog.objects.differences(before.objects))
+    numbers = change.catalog.objects.differences(before.objects)
     if identity.is_restricted:
         temporary = {item.id for item in session.temporary.inside(change.catalog)}
         if not temporary.isdisjoint(numbers):

@@ -9,7 +9,7 @@ index, partial index    no subquery, immutable
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -57,15 +57,22 @@ class Columns:
     """The names that an expression in a definition may use: the stored columns of its table, numbered by their ids."""
 
     def __init__(self, name: str, columns: Iterable[plan.Column], is_flexible: bool = False) -> None:
-        listed = list(columns)
+        self._name, self._columns, self._is_flexible = name, columns, is_flexible
+        self.table: Table | None = None  # if it exists already
+
+    @cached_property
+    def scope(self) -> Scope:
+        """Made when an expression needs it, since most definitions of columns have none."""
+        listed = list(self._columns)
         relation = Relation(
-            name, [(column.name, column) for column in listed], sources={column.id: column.id for column in listed}
+            self._name,
+            [(column.name, column) for column in listed],
+            sources={column.id: column.id for column in listed},
         )
-        document = next((column for column in listed if column.name == FLEXIBLE_FIELDS), None) if is_flexible else None
+        document = next((one for one in listed if one.name == FLEXIBLE_FIELDS), None) if self._is_flexible else None
         if document is not None:
             relation.document, relation.field = document, partial(plan.Field, ANY, document)
-        self.scope = Scope([relation])
-        self.table: Table | None = None  # if it exists already
+        return Scope([relation])
 
     @classmethod
     def of(cls, table: Table) -> Columns:

@@ -19,7 +19,7 @@ from phantomdb.core import context
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.dependencies import parts
-from phantomdb.core.catalog.kinds.dependencies import BY_NAME, mentions
+from phantomdb.core.catalog.kinds.dependencies import BY_NAME, mentioning
 from phantomdb.core.catalog.objects import CatalogObject, Function, SchemaObject, StoredExpression, View
 from phantomdb.core.catalog.relation_names import named_by, with_constants
 from phantomdb.core.catalog.resolved import Expansion, ObjectConstant, Piece
@@ -145,9 +145,8 @@ def _with_pieces(holder: Holder, change: Callable[[str | Piece], str | Piece]) -
 
 def with_relations_renamed(before: Catalog, after: Catalog, search_path: Sequence[str]) -> Catalog:
     """Returns the catalog after RENAME or SET SCHEMA, in whose plans constants have the new names of their objects."""
-    items = list(after.objects.values())
-    for item, numbers in zip(items, mentions(after, items), strict=True):
-        if BY_NAME in numbers and isinstance(item, SchemaObject):
+    for item in mentioning(after, [BY_NAME]):
+        if isinstance(item, SchemaObject):
             names = {
                 key: name + rest
                 for key, old, rest in _constants(before, item, search_path)

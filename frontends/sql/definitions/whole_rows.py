@@ -47,7 +47,7 @@ def with_whole_rows_followed(
                     RebindView(one.id) for one in (view, *(views_over(after, view.id) if view is user else ()))
                 ]
                 after = with_views_over(names, Change(after, tuple(rebinding))).catalog
-            elif isinstance(user, Table):
+            elif isinstance(user, Table) and (user.policies or user.checks):
                 after = _with_conditions(before, ddl.names_in(after), user, number)
         except QueryError as error:
             ddl.notice(warning(f'"{user.name}" still uses rows with the earlier columns; define it again: {error}'))

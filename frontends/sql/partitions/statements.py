@@ -370,7 +370,7 @@ def _require_own_triggers(catalog: Catalog, number: int, command: pg.AlterTableC
 
 def in_step(before: Catalog, change: Change) -> Change:
     """Passes on to its partitions what a step has altered in a partitioned table."""
-    for number in list(change.catalog.objects.differences(before.objects)):
+    for number in change.catalog.objects.differences(before.objects):
         old, new = before.get(number), change.catalog.get(number)
         dropped = partition_of(before, number) if new is None else None
         keeps_root = dropped is not None and change.catalog.get(dropped.root) is not None

@@ -11,8 +11,8 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog, scope_of
-from phantomdb.core.catalog.kinds.dependencies import BY_NAME, mentions
+from phantomdb.core.catalog.catalog import Catalog, changed_part, scope_of
+from phantomdb.core.catalog.kinds.dependencies import BY_NAME, mentioning
 from phantomdb.core.catalog.objects import CatalogObject, Domain, Extension, Function, Schema, Table, View
 from phantomdb.core.catalog.resolved.holders import Holder, with_holders
 from phantomdb.core.catalog.resolved.printer import Style, body_text, columns_of, printed
@@ -50,7 +50,7 @@ def _changed(before: Catalog, after: Catalog) -> tuple[set[int], set[int]]:
             widened.update(other.id for other in after.functions(new.schema, new.name) if other.id != number)
         if old is None or new is None:
             continue
-        had, has = columns_of(before, old), columns_of(after, new)
+        had, has = columns_of(before, changed_part(old, new)), columns_of(after, changed_part(new, old))
         if _names_in(old) != _names_in(new) or any(has.get(place, name) != name for place, name in had.items()):
             renamed.update(_named_by(after, new))
         elif had != has:  # a plan tells which columns a table had, but not which a view had
@@ -83,7 +83,7 @@ def _with_users(
     the plans of earlier releases have no trace of some casts and inlined functions."""
     if not numbers:
         return catalog
-    items = [item for item in catalog.objects.values() if isinstance(item, Owner) and isinstance(item, kind)]
+    users = {item.id for item in mentioning(catalog, numbers, with_relations=kind is not Function)} | numbers
     named = [item for item in map(catalog.get, numbers) if by_texts and item and not isinstance(item, Table | View)]
 
     def if_named(owner: Owner, holder: Holder) -> Holder:
@@ -92,9 +92,9 @@ def _with_users(
         )
 
     after = catalog
-    for item, mentioned in zip(items, mentions(catalog, items), strict=True):
-        if (is_user := item.id in numbers or not numbers.isdisjoint(mentioned)) or named:
-            new = with_holders(item, partial(change, catalog, item) if is_user else partial(if_named, item))
+    for item in catalog.objects.values() if named else map(catalog.get, sorted(users)):
+        if isinstance(item, Owner) and isinstance(item, kind):
+            new = with_holders(item, partial(change, catalog, item) if item.id in users else partial(if_named, item))
             after = after if new is item else after.with_object(new)
     return after
 

@@ -453,7 +453,7 @@ def _check_body(ddl: DdlContext, catalog: Catalog, function: Function, signature
             by_slot[slot], _ = find_type(names)
     for variable in program.scalars:
         require_scalar(variable, by_slot.get(variable.slot))
-    statements = split(function.text) if function.language == "sql" else []
+    statements = program.statements if function.language == "sql" else ()
     is_query = len(statements) == 1 and statements[0].kind == "SelectStmt"
     types: list[Type | None] = []
     for statement in statements:

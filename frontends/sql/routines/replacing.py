@@ -17,7 +17,7 @@ from phantomdb.core.catalog.definition import views_over
 from phantomdb.core.catalog.dependencies import parts as parts_of
 from phantomdb.core.catalog.dependencies import with_parts_replaced
 from phantomdb.core.catalog.functions import calls as calls_function
-from phantomdb.core.catalog.kinds.dependencies import mentions
+from phantomdb.core.catalog.kinds.dependencies import mentioning
 from phantomdb.core.catalog.objects import (
     CatalogObject,
     Domain,
@@ -87,19 +87,14 @@ def with_replaced(ddl: DdlContext, catalog: Catalog, function: Function) -> Chan
 def _possible_callers(catalog: Catalog, old: Function, function: Function) -> list[CatalogObject]:
     """Returns the function, and the objects that call it. One in SQL may be inlined into any other in SQL of its
     database, whose callers then count, too."""
-    items = list(catalog.objects.values())
     functions, database = {function.id}, catalog.database_of(function)
     if "sql" in (old.language, function.language):
         functions |= {
             item.id
-            for item in items
+            for item in catalog.objects.values()
             if isinstance(item, Function) and item.language in ("sql", "") and catalog.database_of(item) == database
         }
-    return [
-        item
-        for item, numbers in zip(items, mentions(catalog, items), strict=True)
-        if item is function or (functions & numbers) - {item.id}
-    ]
+    return [function, *[item for item in mentioning(catalog, functions) if item is not function]]
 
 
 def _calls(item: object, function: Function) -> bool:

@@ -79,7 +79,7 @@ _NO_RESULT = Result(), TEXT  # of a body without statements
 
 
 class Program(NamedTuple):
-    """A compiled body. `width`: of its frames. The last three are for CREATE FUNCTION, as Compiler has them."""
+    """A compiled body. `width`: of its frames. The last four are for CREATE FUNCTION, as Compiler has them."""
 
     run: Run
     width: int
@@ -87,6 +87,7 @@ class Program(NamedTuple):
     types: Mapping[int, Callable[[Names], Declared]] = {}
     shadowing: Sequence[str] = ()
     scalars: Sequence[Variable] = ()
+    statements: Sequence[Statement] = ()  # of a body in SQL
 
 
 class Entry(FunctionRuns):
@@ -278,7 +279,8 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
         else:
             frame.returned = [convert(rows[0]) if (rows := result.fetchall()) else None]
 
-    return Program(run, 1 + len(signature.parameters) + function.is_generic)
+    width = 1 + len(signature.parameters) + function.is_generic
+    return Program(run, width, statements=[one.statement for one in statements])
 
 
 def _result_of_row(function: Function, signature: Signature, last: Result, row: Type) -> Callable[[Row], object]:

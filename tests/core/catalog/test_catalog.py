@@ -6,6 +6,7 @@ import itertools
 import threading
 from collections.abc import Callable
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -24,7 +25,6 @@ from phantomdb.core.catalog.definition import (
 )
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, VERSION_KEY, counter_key, object_key, statistics_key
 from phantomdb.core.catalog.kinds.released import drop_relations, drop_schema, rename_relation, rename_schema
-from phantomdb.core.catalog.maps import PersistentMap
 from phantomdb.core.catalog.objects import (
     Column,
     ColumnStatistics,
@@ -485,13 +485,12 @@ def test_concurrent_readers_see_only_whole_changes(db: phantomdb.Database) -> No
     assert len(names(cache_of(db).at(db.transaction()))) == 16
 
 
-def test_functions_are_found_after_a_change_without_reading_all_objects(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_functions_are_found_after_a_change_without_reading_all_objects() -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("""CREATE FUNCTION f(int) RETURNS int RETURN 1; CREATE FUNCTION g(text) RETURNS int RETURN 2;
             ALTER FUNCTION g RENAME TO f""")
         catalog = db.session().run(lambda rows: rows.catalog)
-    monkeypatch.delattr(PersistentMap, "values")
-    monkeypatch.setattr(PersistentMap, "__iter__", None)
+    catalog.objects = Mock(wraps=catalog.objects, spec=["get", "changed"])
     first, second = catalog.functions(PUBLIC_ID, "f")
     assert not catalog.functions(PUBLIC_ID, "g")
     fewer = catalog.without(first.id)

@@ -121,7 +121,7 @@ def test_what_a_search_has_found_outlasts_a_rollback_and_follows_the_object(
     with db.session() as session:
         sql = session.frontend("sql")
         sql.execute("BEGIN; CREATE OR REPLACE VIEW v AS SELECT true AS n; DROP TYPE mood; ROLLBACK")
-        searches = calls_of(monkeypatch, dependencies, "_mentioned")
+        searches = calls_of(monkeypatch, dependencies, "mentioned_in")
         with pytest.raises(DependentObjects):
             sql.execute("DROP TYPE mood")
     assert [item.name for (item,) in searches if item.name in "vw"] == ["v"]
@@ -272,3 +272,19 @@ def test_a_renamed_label_and_a_new_type_leave_other_entries_alone(
     db.sql("ALTER TABLE t ALTER a TYPE text")
     rewritten = table.id, table.indexes[0].id, table.large_values_id
     assert [ranges for _, ranges in deletes] == [list(map(id_range, rewritten))]
+
+
+def test_the_users_of_each_object_follow_definitions_and_rollbacks(db: phantomdb.Database) -> None:
+    steps = """CREATE TYPE mood AS ENUM ('a'); CREATE TABLE t (a mood); CREATE FUNCTION f(t) RETURNS mood RETURN $1.a;
+        BEGIN; CREATE VIEW v AS SELECT f(t) FROM t; ALTER TABLE t ADD b serial; ROLLBACK; DROP FUNCTION f;
+        CREATE DOMAIN d mood; ALTER TABLE t ALTER a TYPE text; DROP TYPE mood CASCADE"""
+    with db.session() as session:
+        for step in steps.split(";"):
+            session.sql(step)
+            now = session.catalog
+            items = sorted(now.objects.values(), key=lambda item: item.id)
+            for number in range(dependencies.BY_NAME, items[-1].id + 9):
+                users = [item for item in items if number in dependencies.mentioned_in(item)]
+                others = [item for item in users if not isinstance(item, catalog.Relation)]
+                assert dependencies.mentioning(now, [number]) == users
+                assert dependencies.mentioning(now, [number], with_relations=False) == others
