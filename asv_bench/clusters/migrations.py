@@ -1,11 +1,13 @@
 """What a migration of a sharded table costs the cluster and the table's writers.
 
     python -m asv_bench.clusters.migrations bytes [--megabytes 100] [--folder DIR]
+    python -m asv_bench.clusters.migrations backup [--megabytes 100] [--folder DIR]
     python -m asv_bench.clusters.migrations sharding [--megabytes 1000] [--command] [--folder DIR]
 
 The first counts the bytes that three nodes send, as `ss` reports them, less what they send in as much time at rest. An
-index has the bytes of its keys and values. The second shards a table of the root while two clients write single rows,
-by ALTER TABLE or with --command by `cluster shard`. It reports their longest wait, and that of some seconds before.
+index has the bytes of its keys and values. The second counts them for a base of scheduled backups. The third shards a
+table of the root while two clients write single rows, by ALTER TABLE or with --command by `cluster shard`. It reports
+their longest wait, and that of some seconds before.
 """
 
 from __future__ import annotations
@@ -20,6 +22,8 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
+
+import httpx
 
 import phantomdb
 from asv_bench.support.clusters import Cluster, started
@@ -94,6 +98,22 @@ def count_bytes(folder: Path, rows: int) -> None:
             print(f"| `{text}` | {sent:,} | {sent / (rows * ROW_BYTES):.4f} | {of_index} |", flush=True)
 
 
+def count_backup_bytes(folder: Path, rows: int) -> None:
+    def take_base() -> None:
+        known = len(httpx.post(url).json()["bases"])
+        while (state := httpx.get(url).json())["is_base_running"] or len(state["bases"]) == known:
+            time.sleep(SETTLE_S / 2)
+
+    with started(folder, 3, f"--backup-to={folder / 'place'}", is_sharded=True) as cluster:
+        url = f"{cluster.urls[cluster.addresses.index(cluster.leader)]}/backups"
+        with phantomdb.connect(f"phantomdb://{cluster.leader}") as db:
+            db.sql(f"{TABLE} {CLAUSE}")
+            fill(db, rows)
+        bytes_of(cluster, take_base)  # it first uploads the commits of the load
+        sent = bytes_of(cluster, take_base)
+        print(f"| a base: bytes | ÷ the table's |\n|---|---|\n| {sent:,} | {sent / (rows * ROW_BYTES):.4f} |")
+
+
 def write_until(address: str, rows: int, is_over: threading.Event) -> list[float]:
     """Returns the seconds of each write."""
     times, choose = [], random.Random(address)
@@ -144,15 +164,17 @@ def time_writers(folder: Path, rows: int, *, is_command: bool) -> None:
 
 def main() -> None:
     parser = Parser(__doc__, tiny="--megabytes 2")
-    parser.add_argument("what", nargs="?", default="bytes", choices=("bytes", "sharding"))
+    parser.add_argument("what", nargs="?", default="bytes", choices=("bytes", "backup", "sharding"))
     parser.add_argument("--megabytes", type=int, help="of the table")
     parser.add_argument("--command", action="store_true", help="shard by `cluster shard`")
     parser.add_argument("--folder", help="for the data; the folder of temporary files")
     options = parser.parse_args()
-    rows = (options.megabytes or (100 if options.what == "bytes" else 1000)) * 1_000_000 // ROW_BYTES
+    rows = (options.megabytes or (1000 if options.what == "sharding" else 100)) * 1_000_000 // ROW_BYTES
     with tempfile.TemporaryDirectory(dir=options.folder) as folder:
         if options.what == "bytes":
             count_bytes(Path(folder, "nodes"), rows)
+        elif options.what == "backup":
+            count_backup_bytes(Path(folder, "nodes"), rows)
         else:
             time_writers(Path(folder, "nodes"), rows, is_command=options.command)
 

@@ -48,15 +48,16 @@ class Session:
 
 
 class Cluster:
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, *options: str) -> None:
         self.processes: list[subprocess.Popen[str]] = []
         self._folder, self.addresses = folder, list[str]()
+        self._options, self.urls = options, list[str]()  # the latter of HTTP
 
     def add_node(self) -> None:
         join = ["--join", self.addresses[0]] if self.addresses else []
-        command = serve_command(self._folder / str(len(self.processes)), "--node-port=0", *join)
+        command = serve_command(self._folder / str(len(self.processes)), "--node-port=0", *self._options, *join)
         self.processes.append(process := subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
-        next_url(process)
+        self.urls.append(next_url(process))
         self.addresses.append(next_url(process).rpartition("//")[2])
         self._nodes = nodes_at(",".join(self.addresses))
 
@@ -84,8 +85,8 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def started(folder: Path, count: int, *, is_sharded: bool) -> Iterator[Cluster]:
-    cluster = Cluster(folder)
+def started(folder: Path, count: int, *options: str, is_sharded: bool) -> Iterator[Cluster]:
+    cluster = Cluster(folder, *options)
     folder.mkdir()
     try:
         for _ in range(count):

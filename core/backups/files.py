@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from phantomdb.core.backups.places import Place
 
 T = TypeVar("T")
-MAGIC, VERSION = b"PHBK", 2
+MAGIC, VERSION = b"PHBK", 3
 BASE: Final = "base"
 PART: Final = "part"
 CHANGES: Final = "changes"
@@ -47,12 +47,13 @@ class Part(NamedTuple):
     pairs: list[tuple[bytes, bytes]]  # some of that keyspace, in order
 
 
-class Head(msgspec.Struct):
+class Head(msgspec.Struct, omit_defaults=True):
     """The content of a base's last file."""
 
     format: int
     partitions: int
     options: dict[str, StoredValue]
+    runs: list[int] = []  # of each part, if the base has more than one run: parts.py
 
 
 class Changes(msgspec.Struct):
@@ -103,7 +104,8 @@ def file_named(name: str) -> File | None:
 def encoded(file: File, label: Label, content: object) -> tuple[File, bytes]:
     """The file with its size, and its bytes. The checksum covers the name, so no file passes for another."""
     body = lz4.frame.compress(msgspec.msgpack.encode((label, content)))
-    data = MAGIC + bytes((VERSION,)) + _checksum(file, body) + body
+    version = VERSION if isinstance(content, Head) and content.runs else 2  # earlier releases read all the rest
+    data = MAGIC + bytes((version,)) + _checksum(file, body) + body
     return file._replace(size=len(data)), data
 
 

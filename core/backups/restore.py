@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import heapq
 import os
 from collections.abc import Callable, Iterator
-from itertools import groupby
+from itertools import groupby, repeat
 from operator import itemgetter
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
@@ -166,9 +167,23 @@ class _Restore:
         head = self._read(self._base, Head)
         with new_store(folder, Options(partitions=head.partitions).with_values(self._options(head))) as store:
             _raise_format(store, head.format)
-            for prefix, parts in groupby((self._read(file, Part) for file in self._parts), itemgetter(0)):
-                store.ingest(prefix, (pair for _, pairs in parts for pair in pairs))
+            for prefix, pairs in groupby(heapq.merge(*map(self._pairs, self._runs(head))), itemgetter(0)):
+                store.ingest(prefix, map(itemgetter(1), pairs))
             _apply(store, self._writes(store))
+
+    def _runs(self, head: Head) -> list[list[File]]:
+        if head.runs and len(head.runs) != len(self._parts):
+            raise Unusable(self._base, "is damaged")
+        runs: dict[int, list[File]] = {}
+        for file in self._parts:
+            runs.setdefault(head.runs[file.number] if head.runs else 0, []).append(file)
+        return list(runs.values())
+
+    def _pairs(self, run: list[File]) -> Iterator[tuple[int, tuple[bytes, bytes]]]:
+        """Yields each pair of the run after its keyspace."""
+        for file in run:
+            prefix, pairs = self._read(file, Part)
+            yield from zip(repeat(prefix), pairs)
 
     def _options(self, head: Head) -> dict[str, StoredValue]:
         """Returns the stored options as of the timestamp to restore. Each file that was written then or later has

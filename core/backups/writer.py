@@ -9,9 +9,8 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.backups.archive import Archive, claim
-from phantomdb.core.backups.commits import KEYSPACES, Commits, snapshot_of
+from phantomdb.core.backups.commits import Commits, snapshot_of
 from phantomdb.core.backups.contents import Contents
 from phantomdb.core.backups.continuation import admit, commits_after
 from phantomdb.core.backups.files import (
@@ -23,11 +22,11 @@ from phantomdb.core.backups.files import (
     File,
     Head,
     Label,
-    Part,
     encoded,
     read,
     read_label,
 )
+from phantomdb.core.backups.parts import PAIR_BYTES, AskGroups, Order, Written, part_of, root_parts, sharded_ids
 from phantomdb.core.errors import (
     CorruptionError,
     DiskFull,
@@ -38,6 +37,8 @@ from phantomdb.core.errors import (
     WritesStopped,
 )
 from phantomdb.core.storage.history import new_id, save
+from phantomdb.core.storage.sharding.pages import groups_of
+from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
 from phantomdb.core.storage.timestamps import LOGICAL_BITS, clock_ts
 
 if TYPE_CHECKING:
@@ -46,7 +47,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 FILE_BYTES = 8 << 20  # before compression; a commit is never divided
-PAIR_BYTES = 50  # what a pair counts besides its key and value
+FULL_RUNS = 4  # more runs get smaller parts, since a restore holds one of each in memory
 SERIES_REMEMBERED = 16  # besides those of this place: the server may return to an earlier place
 
 
@@ -184,9 +185,12 @@ class Writer:
 
     # ---------------------------------------------------------------- adding files
 
-    def _write(self, file: File, predecessor: File | None, content: object) -> File:
+    def _label(self, predecessor: File | None) -> Label:
         follows = None if predecessor is None else predecessor.name
-        file, data = encoded(file, Label(self.history.database, self.history.id, follows, self._store.stored), content)
+        return Label(self.history.database, self.history.id, follows, self._store.stored)
+
+    def _write(self, file: File, label: Label, content: object) -> File:
+        file, data = encoded(file, label, content)
 
         def write() -> None:
             self._require_claim()
@@ -245,12 +249,12 @@ class Writer:
             file = File(self._series, CHANGES, self._position, commits[-1][0])
             if self._store.replica is None:  # a cluster loses no commit, and its last upload must need no majority
                 self._remember(file.end)
-            self._predecessor = self._write(file, self._predecessor, Changes(self._store.format, commits))
+            self._predecessor = self._write(file, self._label(self._predecessor), Changes(self._store.format, commits))
             self._position = file.end
 
-    def add_base(self, between: Callable[[], object] = lambda: None) -> None:
+    def add_base(self, between: Callable[[], object] = lambda: None, ask: AskGroups | None = None) -> None:
         """Uploads a base. `between` is called after each part. It may add changes, so that a long base does not hold
-        them up."""
+        them up. `ask` has the nodes of the groups write their parts."""
         store, taken = self._store, clock_ts()
         with snapshot_of(store) as now:
             self._add_changes(now.timestamp)
@@ -259,18 +263,56 @@ class Writer:
             base = File(self._series, BASE, self._position, max([taken, now.timestamp, self._lost_until, *earlier]))
             self._running, last, options = base, self._predecessor, store.stored.known
             try:
-                for part in _parts(store, now.timestamp):
-                    last = self._write(base._replace(kind=PART), last, part)
-                    base = base._replace(number=base.number + 1)
+                runs: list[int] = []
+                for part, run in self._write_parts(base._replace(kind=PART), now.timestamp, ask):
+                    last = part
+                    runs.append(run)
                     between()
                     if self._running is None:
                         raise NoRoomForBase(f"{self._place.name} is full: a base had to give way to commits")
-                self.base = self._write(base, last, Head(store.format, store.manifest.partitions, options))
+                head = Head(store.format, store.manifest.partitions, options, runs if any(runs) else [])
+                self.base = self._write(base._replace(number=len(runs)), self._label(last), head)
             finally:
                 self._running = None
         self._base_options = options
         if self._position == base.start:
             self._predecessor = self.base
+
+    def _write_parts(self, file: File, snapshot: int, ask: AskGroups | None) -> Iterator[tuple[File, int]]:
+        """Yields each part when it is written, with the hash slots of its run. Those of the root's run are 0."""
+        store, last = self._store, self._predecessor
+        sharded = [] if ask is None else sharded_ids(store, snapshot)
+        for part in root_parts(store, snapshot, sharded, FILE_BYTES):
+            last = self._write(file, self._label(last), part)
+            file = file._replace(number=file.number + 1)
+            yield last, 0
+        if ask is None or not sharded or store.engine.routing is None:
+            return
+        starts = dict.fromkeys(groups_of(ALL_HASH_SLOTS, store.engine.routing.router.owners()).values(), b"")
+        most_bytes, failed = FILE_BYTES * FULL_RUNS // max(FULL_RUNS, len(starts)), set[int]()
+        while starts:
+            claimed, label = self._claim or self._patiently(self._make_first_claim), self._label(last)
+            orders = [
+                Order(self._place.name, claimed, file._replace(number=number), label, snapshot, run, start, most_bytes)
+                for number, (run, start) in enumerate(starts.items(), file.number)
+            ]
+            file, asked = (
+                file._replace(number=file.number + len(orders)),
+                [one for one in orders if one.hash_slots not in failed],
+            )
+            answers = dict(zip([one.hash_slots for one in asked], ask(asked), strict=True))
+            for order in orders:
+                if (written := answers.get(order.hash_slots)) is None:
+                    failed.add(order.hash_slots)  # a node that hangs must not hold up each round
+                    part, rest = part_of(store, order)
+                    written = Written(self._write(order.file, order.label, part).size, rest)
+                last = order.file._replace(size=written.size)
+                self._sizes[last.name] = last.size
+                if written.rest is None:
+                    del starts[order.hash_slots]
+                else:
+                    starts[order.hash_slots] = written.rest
+                yield last, order.hash_slots
 
     # ---------------------------------------------------------------- upkeep
 
@@ -307,18 +349,3 @@ class Writer:
             self._sizes.pop(name, None)
             between()
         return bool(names)
-
-
-def _parts(store: LocalStore, timestamp: int) -> Iterator[Part]:
-    for prefix in KEYSPACES:
-        pairs: list[tuple[bytes, bytes]] = []
-        size = 0
-        with KeySpace(store.engine, prefix).snapshot_at(timestamp) as snapshot:
-            for pair in snapshot.scan():
-                pairs.append(pair)
-                size += PAIR_BYTES + len(pair[0]) + len(pair[1])
-                if size >= FILE_BYTES:
-                    yield Part(prefix, pairs)
-                    pairs, size = [], 0
-        if pairs:
-            yield Part(prefix, pairs)

@@ -7,14 +7,19 @@ from contextlib import closing
 import phantomdb
 from phantomdb.core.backups.places import Folder
 from phantomdb.core.backups.writer import Writer
+from phantomdb.core.tables.sharding import shard_tables
+from phantomdb.testing.local_groups import LocalGroups
 
 with (
     tempfile.TemporaryDirectory() as folder,
     phantomdb.open(folder, retention_s=600) as db,
+    closing(LocalGroups(db.store, 2)),
     closing(Writer(db.store, Folder(sys.argv[1]))) as writer,
 ):
-    db.sql("CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'base')")
-    writer.add_base()
-    db.sql("INSERT INTO t VALUES (2, 'changes'); DELETE FROM t WHERE id = 1")
+    shard_tables(db.queries.tables)
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, v text) PARTITION BY HASH (id)")
+    db.sql("INSERT INTO t SELECT generate_series(1, 9), 'base'")
+    writer.add_base(ask=lambda orders: [None] * len(orders))
+    db.sql("UPDATE t SET v = 'changes' WHERE id = 2; DELETE FROM t WHERE id <> 2")
     writer.add_changes()
     writer.seal()

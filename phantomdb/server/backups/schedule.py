@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from phantomdb.core.backups.contents import Contents
-from phantomdb.core.backups.places import PATIENCE_S, place_at
+from phantomdb.core.backups.places import PATIENCE_S, Place, place_at
 from phantomdb.core.backups.writer import NoRoomForBase, Writer
 from phantomdb.core.errors import DiskFull, FeedLost, FileAlreadyExists, PhantomError, SnapshotTooOld, StorageError
 from phantomdb.core.errors.statements import FeatureNotSupported
@@ -182,8 +182,9 @@ class Schedule:
     def _add_base(self, writer: Writer) -> None:
         began, options = time.time(), self.options
         self.is_base_running, self.is_base_wanted = True, False
+        member = None if self._host is None else self._host.member
         try:
-            writer.add_base(self._keep_up)
+            writer.add_base(self._keep_up, None if member is None else member.group_backups.ask)
         except NoRoomForBase as error:
             self._note(DiskFull(f"{error}; make room there, or shorten --backup-keep-s"))
             self._base_error = self.error
@@ -260,6 +261,9 @@ class Schedules:
         self._mutex = threading.Lock()
         self._by_place: dict[str, Schedule] = {}
         self._users: Counter[str] = Counter()
+
+    def place_named(self, name: str) -> Place | None:
+        return None if (schedule := self._by_place.get(name)) is None else schedule.place
 
     @contextmanager
     def running(self, store: LocalStore, options: ServerOptions, host: DatabaseHost | None) -> Iterator[Schedule]:

@@ -67,6 +67,7 @@ from phantomdb.protocol.errors import NodeRemoved, NumberTaken
 from phantomdb.protocol.questions import ask_once
 from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.sockets import shown
+from phantomdb.server.backups.in_groups import GroupBackups
 from phantomdb.server.cluster import status
 from phantomdb.server.cluster.comparison import Comparison
 from phantomdb.server.cluster.digest import digest, sync_point_of
@@ -151,6 +152,10 @@ class Member:
         sessions = Sessions(self.node, self.transactions, self._following, self._note_lost_follower)
         WeakLockCollector(self.transactions, sessions)
         ClusterActivity(self.transactions, lambda: served.database.queries)
+        catch_up = partial(self._current_term, False, 0.0, False)
+        self.group_backups = GroupBackups(
+            self.transactions, self.router.owners, lambda: served.database.queries, catch_up
+        )
         self.comparison = Comparison(served, identity, self.node, self.gossip, self.server)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
         self.temporary_tables = TemporaryTables(served, self.node.raft, self.require)

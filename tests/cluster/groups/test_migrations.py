@@ -1,14 +1,17 @@
-"""Indexes are built and tables are sharded on running nodes, while clients write and leaders are lost."""
+"""Work in the groups of running nodes, while clients write and leaders are lost: builds, changes, backups, moves."""
 
 from __future__ import annotations
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import ExitStack, suppress
+from pathlib import Path
 
 import pytest
 
 from phantomdb.cluster.transactions.router import ClusterRouter
+from phantomdb.core.backups import parts
+from phantomdb.core.backups.places import Folder
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.query.fragments import changes
@@ -17,6 +20,10 @@ from phantomdb.core.query.rows import executor
 from phantomdb.core.storage.sharding import moves
 from phantomdb.core.storage.sharding.copier import Copier
 from phantomdb.core.tables import sharding, work
+from phantomdb.server.backups import in_groups
+from phantomdb.server.backups.schedule import Schedules
+from phantomdb.server.options import ServerOptions
+from tests.support.backups import restored
 from tests.support.cluster.servers import eventually, spread, status
 from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster
 
@@ -79,6 +86,34 @@ def test_a_change_in_the_groups_takes_effect_once_although_a_node_is_lost_while_
         assert db.sql("SELECT min(money), max(money) FROM account").fetchall() == [(100, 100)]
     three.start(lost)
     eventually(three.is_whole)
+
+
+def test_the_nodes_that_have_the_place_write_their_parts_of_a_base(
+    three: Cluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    def noted(store: object, *given: object) -> parts.Written:
+        writers.add(store)
+        return parts.carry_out(store, *given)
+
+    def has_base_by_two_nodes() -> bool:  # a group may have had no leader for a moment
+        for schedule in schedules:
+            schedule.want_base()
+        return len(writers) == 2 and any(schedule.contents().whole_bases for schedule in schedules)
+
+    writers, options = set[object](), ServerOptions(backup_to=str(tmp_path / "place"))
+    monkeypatch.setattr(in_groups, "carry_out", noted)
+    three.sharded_accounts()
+    eventually(three.leaders_are_as_mapped)
+    without_place = status(three.any)["leader"] % 3 + 1
+    hosts = [node.host for number, node in three.nodes.items() if number != without_place]
+    with ExitStack() as stack:
+        schedules = [
+            stack.enter_context(host.database.queries.shared(Schedules).running(host.database.store, options, host))
+            for host in hosts
+        ]
+        eventually(has_base_by_two_nodes)
+    with restored(Folder(options.backup_to)) as copy:
+        assert copy.sql("SELECT count(*), sum(money) FROM account").fetchall() == [(ACCOUNTS, 100 * ACCOUNTS)]
 
 
 def test_the_next_leader_finishes_a_move_with_all_writes(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -280,7 +280,7 @@ def test_restore_refuses_to_overwrite_a_database(db: phantomdb.Database) -> None
         restore(Folder(str(SAMPLE)), db.path)
 
 
-@pytest.mark.parametrize("version", [1, 2])
+@pytest.mark.parametrize("version", [1, 2, 3])
 def test_the_stored_sample_is_restored(tmp_path: Path, version: int) -> None:
     sample = Folder(str(SAMPLE.with_name(f"archive-{version}")))
     assert verify(sample).problems == []
