@@ -4,19 +4,31 @@
               take_over() <--- image, the last answer --------            hand_back()
 
 One of the two has the session at any time. An image has only what has changed since the last one between these two.
+Each answer in between says how far the session has come, so that the home can recover() if the shadow is lost.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, NamedTuple, Protocol, runtime_checkable
 
 if TYPE_CHECKING:
+    from phantomdb.core.errors import PhantomError
     from phantomdb.core.query.sessions.session import Session
 
 # Called with a hash slot before a request begins, and with whether that request may run again if its answer is lost.
 # True: the session has been handed over, and the request's bytes are for its new node.
 Offer = Callable[[int, bool], bool]
+# What an answer has reached: the middle of a request, or the end of one, outside or inside a transaction.
+MIDDLE, OUTSIDE, INSIDE = range(3)
+
+
+class Loss(NamedTuple):
+    """The client's bytes since the last request that a lost shadow has answered, and the state after that request."""
+
+    unanswered: bytes
+    in_transaction: bool
+    is_partly_answered: bool
 
 
 class Counterpart(Protocol):
@@ -30,6 +42,16 @@ class Counterpart(Protocol):
 
     def take_over(self, image: bytes | None) -> None:
         """Has the conversation go on as the image says; with None, as the last one said. Raises CorruptionError."""
+
+    def progress(self, answer: bytes, is_last: bool) -> tuple[int, bytes] | None:
+        """For a shadow that keeps the session: returns what the answer has reached, and an image, which is empty if
+        nothing has changed. None: the home could not go on from here. `is_last`: the conversation has returned it."""
+
+    def learn(self, image: bytes) -> None:
+        """Takes an image of progress(). Raises CorruptionError."""
+
+    def recover(self, loss: Loss) -> None:
+        """Has the conversation go on as the last image said, without the transaction that the shadow has had."""
 
 
 @runtime_checkable
@@ -50,6 +72,9 @@ class MovingConversation(Protocol):
 
     def take_unhandled(self) -> bytes:
         """Returns and forgets the bytes that receive() has left after an offer was taken."""
+
+    def with_error(self, answer: bytes, error: PhantomError) -> bytes | None:
+        """Returns what takes the place of an answer whose commit has failed; None if the connection has to end."""
 
     def counterpart(self) -> Counterpart: ...
 

@@ -15,7 +15,7 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from typing import IO, TYPE_CHECKING, cast
 
-from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError
+from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import (
     DuplicateCursor,
     DuplicateStatement,
@@ -31,6 +31,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.query.result.portions import portion, unconverted
 from phantomdb.core.query.sessions.moving import can_move
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
+from phantomdb.core.storage.term import LOST
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.conversing import STEPS_MAX, BackendFields
 from phantomdb.frontends.postgres._ext.fast_queries import read_bind
@@ -144,6 +145,8 @@ class Backend(BackendFields):
         """Reports the error of a message, or raises it if the connection must end."""
         if isinstance(error, _FATAL) or getattr(error, "code", "") == "unauthorized":
             raise error
+        if self._session.transaction_state.is_lost and isinstance(error, UndefinedCursor | UndefinedStatement):
+            error = RetryableConflict(LOST)  # it has gone with the transaction
         self._drop_copy()
         self._script.clear()
         self._reports.notices()
@@ -162,6 +165,10 @@ class Backend(BackendFields):
     @property
     def is_idle(self) -> bool:
         return self._is_idle
+
+    @property
+    def is_copying(self) -> bool:
+        return self._incoming is not None
 
     @property
     def has_portals(self) -> bool:
@@ -187,6 +194,13 @@ class Backend(BackendFields):
         self._is_idle = True
         self.idle.restart()
         self.rest()
+
+    def refuse_request(self, error: PhantomError, *, is_whole: bool) -> None:
+        """Answers messages that are not handled. Unless they are a whole request, the rest of it is skipped."""
+        self._output.error(error)
+        self._is_idle, self._is_skipping = False, True
+        if is_whole:
+            self.ready()
 
     # ---------------------------------------------------------------- simple queries
 

@@ -15,6 +15,7 @@ from phantomdb.frontends.postgres.login import Login
 from phantomdb.frontends.postgres.messages import ProtocolViolation, error_response
 from phantomdb.frontends.postgres.moving import Counterpart, Departures
 from phantomdb.frontends.postgres.output import Output
+from phantomdb.frontends.postgres.recovery import in_place_of_completion, recover
 from phantomdb.frontends.sql.statements import NotLearned
 
 if TYPE_CHECKING:
@@ -71,6 +72,9 @@ class PostgresConversation(ConversationFields):
         data, self._unhandled = self._unhandled, b""
         return data
 
+    def with_error(self, answer: bytes, error: PhantomError) -> bytes | None:
+        return in_place_of_completion(answer, error_response(error, "ERROR", self._output.encoding))
+
     def counterpart(self) -> Counterpart:
         assert self._backend is not None
         return Counterpart(self._backend, self._arrive, lambda: bool(self._received))
@@ -106,5 +110,9 @@ class PostgresConversation(ConversationFields):
         assert self._arriving is not None and self._backend is not None
         self.has_declined = True  # if it raises
         run(self._arriving.finish)
+        loss, self._arriving.loss = self._arriving.loss, None
         self._arriving, self.has_declined = None, False
         self._backend.resume()
+        if loss is not None:
+            self._received[:0] = recover(self._backend, loss, run)
+            self._backend.rest()

@@ -16,6 +16,7 @@ import msgspec
 
 from phantomdb.core.errors import CorruptionError, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled
+from phantomdb.core.frontends.moving import INSIDE, MIDDLE, OUTSIDE, Loss
 from phantomdb.core.query.sessions import moving
 from phantomdb.core.query.sessions.moving import SettingsImage, TransactionImage
 from phantomdb.frontends.postgres._ext.fast_queries import read_bind
@@ -37,6 +38,7 @@ _QUERY, _PARSE, _BIND = b"QPB"
 _OF_PORTALS = b"DE"
 _HARMLESS = b"CDEHS"  # the messages that begin no statement
 _HEAD_BYTES = 5
+_READY = b"Z\0\0\0\5"  # ReadyForQuery, before its status
 
 
 class Image(msgspec.Struct, omit_defaults=True):
@@ -52,6 +54,7 @@ class Image(msgspec.Struct, omit_defaults=True):
 
 
 _encoded, _decoded = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(Image).decode
+_UNCHANGED = Image()
 
 
 class Counterpart:
@@ -69,6 +72,7 @@ class Counterpart:
         self._unnamed: PreparedStatement | None = None
         self.transaction: TransactionImage | None = None  # that has yet to begin, here or there
         self.is_back = False  # it has come with an answer, and not with a request
+        self.loss: Loss | None = None  # that the client has yet to hear of
 
     def hand_over(self) -> bytes | None:
         return self._image("")
@@ -83,23 +87,38 @@ class Counterpart:
             return None
         return self._image(session.backend.last_text)
 
-    def _image(self, last: str) -> bytes | None:
-        session, sql = self._session, self._sql
-        if (prepared := self._prepared_changes()) is None:
+    def progress(self, answer: bytes, is_last: bool) -> tuple[int, bytes] | None:
+        """The unnamed statement is left out, since most drivers replace it in each request."""
+        backend, reached = self._backend, MIDDLE
+        # A part ends with a request only if the next is there already. Otherwise a value may have these bytes.
+        if backend.is_idle and answer[-6:-1] == _READY and (is_last or self._has_pending()):
+            reached = OUTSIDE if answer.endswith(b"I") else INSIDE
+        elif _READY in answer or backend.is_copying:
             return None
-        self.transaction, self.is_back = moving.take_transaction(session), False
-        image = Image(prepared=prepared, transaction=self.transaction, last=last)
+        if not moving.outlives_node(self._session) or (prepared := self._prepared_changes(self._unnamed)) is None:
+            return None
+        image = self._with_changes(Image(prepared=prepared))
+        return reached, b"" if image == _UNCHANGED else _encoded(image)
+
+    def _image(self, last: str) -> bytes | None:
+        if (prepared := self._prepared_changes(self._backend.fast.unnamed)) is None:
+            return None
+        self.transaction, self.is_back = moving.take_transaction(self._session), False
+        self._backend.idle.since_s = math.inf
+        return _encoded(self._with_changes(Image(prepared=prepared, transaction=self.transaction, last=last)))
+
+    def _with_changes(self, image: Image) -> Image:
+        session = self._session
         if (settings := moving.settings_of(session)) != self._settings:
-            image.defaults = sql.defaults if self._settings is None else None
+            image.defaults = self._sql.defaults if self._settings is None else None
             image.settings = self._settings = settings
         if session.sequence_values != self._sequence_values:
             image.sequence_values = self._sequence_values = dict(session.sequence_values)
-        self._backend.idle.since_s = math.inf
-        return _encoded(image)
+        return image
 
-    def _prepared_changes(self) -> dict[str, Definition | None] | None:
+    def _prepared_changes(self, unnamed: PreparedStatement | None) -> dict[str, Definition | None] | None:
         """Returns and notes what the other node has to learn. Returns None if a statement cannot travel."""
-        named, unnamed, changes = self._sql.prepared, self._backend.fast.unnamed, dict[str, Definition | None]()
+        named, changes = self._sql.prepared, dict[str, Definition | None]()
         if named != self._prepared:
             changes = dict.fromkeys(self._prepared.keys() - named.keys())
             for name, statement in named.items():
@@ -116,10 +135,7 @@ class Counterpart:
 
     def take_over(self, image: bytes | None) -> None:
         if image is not None:
-            try:
-                self._learn(_decoded(image))
-            except msgspec.DecodeError as error:
-                raise CorruptionError(f"the image of a session cannot be read: {error}") from None
+            self.learn(image)
         session, named, fast = self._session, self._sql.prepared, self._backend.fast
         if named != self._prepared:
             for name, statement in self._prepared.items():  # those that are here already keep their plans
@@ -133,7 +149,15 @@ class Counterpart:
             session.sequence_values.update(self._sequence_values)
         self._arrive(self)
 
-    def _learn(self, image: Image) -> None:
+    def recover(self, loss: Loss) -> None:
+        self.loss, self.transaction, self._unnamed, self.is_back = loss, None, None, True
+        self.take_over(None)
+
+    def learn(self, data: bytes) -> None:
+        try:
+            image = _decoded(data)
+        except msgspec.DecodeError as error:
+            raise CorruptionError(f"the image of a session cannot be read: {error}") from None
         self._settings, self.transaction = image.settings or self._settings, image.transaction
         if image.defaults is not None:
             self._sql.defaults = image.defaults
@@ -152,9 +176,9 @@ class Counterpart:
 
     @property
     def has_other_settings(self) -> bool:
-        """Whether finish() changes settings, for which it may have to read the catalog from the disk."""
+        """Whether finish() may change settings, for which it may have to read the catalog from the disk."""
         is_set_locally = self.transaction is not None and self.transaction.settings is not None
-        return is_set_locally or moving.settings_of(self._session) != self._settings
+        return is_set_locally or self.loss is not None or moving.settings_of(self._session) != self._settings
 
     def finish(self) -> None:
         """Does the part of take_over() that needs the host."""

@@ -128,6 +128,7 @@ class Connection:
         self._interrupted = -1  # the number of the last call whose caller stopped waiting
         self._abandoned: list[int] = []  # calls whose answers are yet to be read, for their state
         self._is_in_doubt = False  # a call of an earlier socket may still be running
+        self._state_in_doubt: int | None = None  # that has come with a CommitUnknown
 
     @property
     def is_open(self) -> bool:
@@ -337,6 +338,7 @@ class Connection:
         error = error_of(described)
         if isinstance(error, CommitUnknown):
             error.id = f"{self.identity.hex()}-{answer[0]}"
+            self._state_in_doubt = described.get("state")
         elif isinstance(error, NotLeader) and self.transport is not None:
             self._dialer.follow(error, self.transport.address)
             self._disconnect()
@@ -442,10 +444,13 @@ class Connection:
     async def _is_gone(self, error: PhantomError) -> bool:
         """Whether the call has to continue elsewhere. A leader that cannot tell the fate of a commit may have been
         deposed: then its successor knows."""
+        state, self._state_in_doubt = self._state_in_doubt, None
         if isinstance(error, CommitUnknown) and self._dialer.is_cluster and self.transport is not None:
             with contextlib.suppress(PhantomError):
                 self.number += 1
                 await self._ask(self.transport, self.number, ("timestamp",))
+        if state is not None and self.transport is not None:  # else the call is repeated from the state before it
+            self.session.report(state)
         return self.transport is None
 
     def _as_text(self, call: tuple[object, ...]) -> tuple[Any, ...]:

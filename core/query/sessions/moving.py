@@ -57,6 +57,14 @@ def can_move(session: Session) -> bool:
     )
 
 
+def outlives_node(session: Session) -> bool:
+    """Whether the session could go on at another node if this one were lost, which would end its transaction."""
+    if not (session.holds_state or session.settings.channels):
+        return True
+    is_held = any(cursor.outlives(False) for cursor in session.cursors.values())
+    return not (is_held or session.temporary.are_used or session.advisory_holder.holds_any or session.settings.channels)
+
+
 def take_transaction(session: Session) -> TransactionImage | None:
     """Ends the transaction of a session that can move, and returns what begins it again; None if none is open."""
     state = session.transaction_state
@@ -83,7 +91,8 @@ def begin_again(session: Session, image: TransactionImage) -> None:
 
 
 def settings_of(session: Session) -> SettingsImage:
-    return SettingsImage(session.settings.snapshot(), dict(session.identity.role_ids))
+    settings = session.settings
+    return SettingsImage(settings.after_rollback or settings.snapshot(), dict(session.identity.role_ids))
 
 
 def take_settings(session: Session, image: SettingsImage) -> None:

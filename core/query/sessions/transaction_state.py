@@ -187,10 +187,10 @@ class TransactionState(TransactionFields):
         else:
             transaction.rollback()
 
-    def lose(self) -> None:
+    def lose(self, *, in_any_term: bool = False) -> None:
         """Fails the open transaction beyond all savepoints if its term is over, and with it its locks. Each further
         statement of it raises RetryableConflict, and so does its commit."""
-        if self.transaction is not None and self.transaction.term.is_over and not self.is_lost:
+        if self.transaction is not None and (in_any_term or self.transaction.term.is_over) and not self.is_lost:
             self._lost, self.is_failed = self.transaction, True
             self.savepoints.clear()
             self.release_failed()

@@ -1,7 +1,7 @@
 """The way of a request whose session is at another node, and that of its answer.
 
-    client --> HomeEnd --> LinkEnd ==DATA==> ShadowEnd --> the conversation
-    client <-------------- LinkEnd <==DATA== ShadowEnd <--'
+    client --> HomeEnd --> LinkEnd ====DATA====> ShadowEnd --> the conversation
+    client <-------------- LinkEnd <==PROGRESS== ShadowEnd <--'
 
 These are the bases of the classes in phantomdb/server/node/shadows/, which move the session and take all other frames.
 """
@@ -13,6 +13,7 @@ from libc.stddef cimport size_t
 from phantomdb.core._ext.rows.rows_fields cimport RowsFields
 from phantomdb.core._ext.storage.status cimport checked
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
+from phantomdb.core._ext.wire.fields cimport load
 from .answering cimport Answering
 from .sending cimport Sender
 from .zmtp cimport Frame, Frames, begin_message, end_message
@@ -21,8 +22,12 @@ from . import sending
 
 cdef enum:
     STACK_BYTES = 4096
+    UNANSWERED_BYTES_MAX = 1 << 20
+    # In PROGRESS without an image, after its kind: a count of bytes, the image's size, what is reached, the answer.
+    SIZE_AT = 9
+    REACHED_AT = 13
 
-DATA = b"d"
+DATA, PROGRESS = b"d", b"p"
 cdef bytes DATA_KIND = DATA
 cdef Py_ssize_t STREAMED_BYTES = sending.STREAMED_BYTES
 
@@ -66,18 +71,44 @@ cdef class Framing:
 cdef class LinkEnd(Sender):
     cdef Framing framing
     cdef HomeEnd client              # while answers pass straight to it
-    cdef public Py_ssize_t sent_bytes
+    cdef readonly Py_ssize_t sent_bytes
+    cdef bytearray recent            # the last of these
+    cdef Py_ssize_t answered_bytes
+    cdef readonly int reached
+    cdef readonly bint is_partly_answered
 
     def __init__(self, server, connection, Framing framing not None):
         Sender.__init__(self, server, connection)
-        self.framing = framing
+        self.framing, self.recent = framing, bytearray()
 
     def send_frame(self, bytes body not None):
         self.send(body, b"")
 
-    def send_data(self, bytes data not None):
-        self.sent_bytes += len(data)
+    def begin(self, bytes request not None, int reached):
+        self.sent_bytes = 0
+        self.note_progress(0, reached)
+        self.note_sent(request)
+
+    cpdef send_data(self, bytes data):
+        self.note_sent(data)
         self.send(DATA_KIND, data)
+
+    cdef int note_sent(self, bytes data) except -1:
+        self.sent_bytes += len(data)
+        if len(self.recent) + len(data) > UNANSWERED_BYTES_MAX:
+            del self.recent[:]
+        else:
+            self.recent += data
+        return 0
+
+    cpdef note_progress(self, Py_ssize_t answered_bytes, int reached):
+        self.is_partly_answered = not reached
+        if reached:
+            self.answered_bytes, self.reached = answered_bytes, reached
+            del self.recent[:max(0, len(self.recent) - (self.sent_bytes - answered_bytes))]
+
+    def unanswered(self):
+        return bytes(self.recent) if self.reached and len(self.recent) == self.sent_bytes - self.answered_bytes else None
 
     cdef int send(self, bytes head, bytes rest) except -1:
         self._mutex.acquire()
@@ -89,10 +120,22 @@ cdef class LinkEnd(Sender):
     def receive(self, data):
         self.framing.received.feed(data)
         while (body := self.framing.next_body()) is not None:
-            if self.client is None or not is_data(body):
+            if is_data(body):
+                self.reached = 0
+            if self.client is None or (answer := self.answer_in(body)) is None:
                 self._take_frame(body)
-            elif self.client.send(body[1:]) > STREAMED_BYTES:
+            elif self.client.send(answer) > STREAMED_BYTES:
                 self.pause(True)
+
+    cdef bytes answer_in(self, bytes body):
+        """Returns the bytes for the client, if the frame has nothing else for its home."""
+        cdef char *at = PyBytes_AS_STRING(body)
+        if is_data(body):
+            return body[1:]
+        if at[0] != c'p' or len(body) <= REACHED_AT or load(at + SIZE_AT, 4):
+            return None
+        self.note_progress(load(at + 1, 8), at[REACHED_AT])
+        return body[REACHED_AT + 1:]
 
 
 cdef class HomeEnd(Answering):
@@ -119,8 +162,8 @@ cdef class HomeEnd(Answering):
         cdef LinkEnd link = self.spliced
         if link is None or PyByteArray_GET_SIZE(self._received) or PyByteArray_GET_SIZE(link._unsent):
             return Answering.take_bytes(self, data)
-        link.sent_bytes += len(data)
-        return link.send(DATA_KIND, data)
+        link.send_data(data)
+        return 0
 
     cdef bint take_at_once(self, bytes data) except -1:
         cdef RowsFields rows = self._host.rows()
@@ -132,7 +175,7 @@ cdef class HomeEnd(Answering):
 
 cdef class ShadowEnd(Answering):
     cdef public Framing _framing
-    cdef public bint _passes_data, _is_vacant
+    cdef public bint _passes_data
     cdef public object _image
     cdef public Py_ssize_t _handled_bytes
 
@@ -162,7 +205,5 @@ cdef class ShadowEnd(Answering):
         return answer
 
     cdef int put_answer(self, answer) except -1:
-        if self._is_vacant or self._host.rows() is None:     # the session may go back with it
-            self._put(answer)
-            return 0
-        return self.put(self._framing.framed(DATA_KIND, answer))
+        self._put(answer)
+        return 0

@@ -53,7 +53,7 @@ from phantomdb.protocol.answers import (
     Written,
 )
 from phantomdb.protocol.calls import CALLS, checked
-from phantomdb.protocol.errors import Overloaded, TransactionLost, Unauthorized, described
+from phantomdb.protocol.errors import AnswerLost, Overloaded, TransactionLost, Unauthorized, described
 from phantomdb.protocol.types import type_to_wire
 from phantomdb.protocol.values import unpacked
 from phantomdb.server.admission.client import Kind
@@ -308,8 +308,8 @@ class Calls(SessionCalls):
             self.lose_transaction()
 
     def _is_loss_of_transaction(self, error: PhantomError) -> bool:
-        """Whether the error comes from the end of a follower's term, and costs only the call's transaction. If the call
-        may have taken effect, the session ends instead, and its receipt tells."""
+        """Whether the error comes from the end of a follower's term, and costs only the call's transaction. A session
+        that would lose nothing ends instead, and its receipt tells. Raises AnswerLost if the call has committed."""
         term, effects = self.placement.bound_term, None if self.receipts is None else self.receipts.effects
         if term is None or not term.is_remote or effects is None or self._is_fence_deferred:
             return False
@@ -319,12 +319,19 @@ class Calls(SessionCalls):
             is_by_term = isinstance(error, NotLeader) or (term.is_over and isinstance(error, CommitUnknown))
         if not is_by_term:
             return False
-        if isinstance(error, CommitUnknown) or effects.are_any or not self._outlives_term:
+        if not self._outlives_term:
             if not isinstance(error, NotLeader):  # which sends the client away itself
                 self._end_with_term()
             return False
         self.lose_transaction()
-        return True
+        if effects.are_any and not isinstance(error, CommitUnknown):
+            raise AnswerLost("the leader was lost when the call had taken effect, wholly or in part") from None
+        return not isinstance(error, CommitUnknown)
+
+    def end_unless_it_holds_state(self) -> None:
+        """Called after a commit of unknown outcome. A client that comes again is fenced, and its receipt tells."""
+        if not self.state:
+            self._peer.hang_up()
 
     def _end_with_term(self) -> None:
         """A session ends with its leader's term, as if the server had died: every client knows what is lost then, and

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors import CommitUnknown
+from phantomdb.core.errors import CommitUnknown, PhantomError
 from phantomdb.core.errors.statements import SessionTerminated
 from phantomdb.core.frontends.moving import MovingConversation
 from phantomdb.server.node.dispatcher import Dispatcher
@@ -127,13 +127,22 @@ class HostedPeer(WirePeer):
         end, self._end_commit, answer, self._held = self._end_commit, None, self._held, b""
         if end is None:
             return
+        if error is not None:
+            answer = self._without_commit(answer, error)
         try:
             end(error)
         except Exception:  # a fault of ours; the client must not wait for ever
             self.hang_up()
             self._end_request(b"")
             raise
-        self._end_request(answer if error is None else b"")
+        self._end_request(answer)
+
+    def _without_commit(self, answer: bytes, error: Exception) -> bytes:
+        """The connection outlives a commit of unknown outcome, if its conversation can say so."""
+        if isinstance(error, CommitUnknown) and self._moving and (failure := self._moving.with_error(answer, error)):
+            return failure
+        self._host.ending = error if isinstance(error, PhantomError) else CommitUnknown()
+        return b""
 
     # ---------------------------------------------------------------- the Line of dispatcher.py
 

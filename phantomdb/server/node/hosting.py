@@ -311,9 +311,8 @@ class NodeHost:
         if core is not None:
             end_commit(core, error is None)
             self._end_transaction(is_committed=error is None)
-        if error is not None:  # in place of NotLeader, which would tell of a rollback
-            self.ending = error if isinstance(error, PhantomError) else CommitUnknown()
-            self._client.note("commit", self.ending.code, 0.0)
+        if error is not None:
+            self._client.note("commit", error.code if isinstance(error, PhantomError) else CommitUnknown.code, 0.0)
         done()
 
     # ---------------------------------------------------------------- the connection

@@ -322,7 +322,7 @@ class Peer(Sender):
                 return
             store = self._server.database.store
             if isinstance(error, CommitUnknown) and self.calls.receipts and (store.is_sharded or store.term.is_remote):
-                self.hang_up()  # the client comes again behind a fence, and its receipt tells
+                self.calls.end_unless_it_holds_state()
             self._finish(self._message([self._committing[0], *self.calls.failed(error)]))
         except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
             self.hang_up()

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core import context
 from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.server.cluster.request_term import needs
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -62,17 +64,26 @@ class PluginConversation:
         return answer
 
     def _join(self, term: Term | None) -> None:
-        """A connection's sessions belong to the term of its first request. Raises NotLeader once that is over."""
-        if self._term is None and term is not None:
-            self._term, self._forget_term = term, term.watch(self.interrupt)
-        if self._term is not None:
+        """A connection's sessions end with a leader's term, and outlive a follower's. Raises NotLeader."""
+        host = self._server.host
+        if term is None or host is None or host.member is None:
+            return
+        if self._term is None or (self._term.is_remote and self._term is not term):
+            for session in self._sessions:
+                host.member.carry_over(session)
+            self._term, self._forget_term = term, term.watch(partial(self._note_end_of, term))
+        if not self._term.is_remote:
             self._term.require()
+
+    def _note_end_of(self, term: Term) -> None:
+        if any(needs(term, session) for session in self._sessions) or not term.is_remote:
+            self.interrupt()
 
     def _log_in(self, key: str | None) -> Session:
         name, role, *_ = self._client.log_in(key, is_key_meant=key is not None)
         session = self._server.database.session(user=name, role=role)
         session.backend.connect(self._client.protocol, self._client.origin.address)
-        session.within = self._running
+        session.within, session.advisory_holder.on_loss = self._running, self.interrupt
         self._sessions.append(session)
         return session
 

@@ -16,7 +16,7 @@ from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
 from phantomdb.core.tables.temporary import left_ids
-from phantomdb.protocol.errors import ConnectionLost, TransactionLost
+from phantomdb.protocol.errors import AnswerLost, ConnectionLost, TransactionLost
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.cluster import temporary
 from phantomdb.server.cluster.temporary import TemporaryTables
@@ -134,6 +134,17 @@ def test_a_running_call_of_connect_fails_and_its_session_goes_on(cluster: Cluste
         left = thread.submit(db.sql, "ROLLBACK; SELECT n, current_setting('application_name') FROM mine")
         assert left.result().fetchall() == [(1, "")]
     assert cluster.totals() == (ACCOUNTS, 100 * ACCOUNTS)
+
+
+def test_a_call_of_connect_that_has_committed_fails_and_its_session_goes_on(cluster: Cluster, connect: Connect) -> None:
+    with cluster.connect(3) as db, ThreadPoolExecutor(1) as thread:
+        thread.submit(db.sql, MINE).result()
+        running = thread.submit(db.sql, "INSERT INTO account VALUES (-1, 0); COMMIT; BEGIN; SELECT pg_sleep(600)")
+        eventually(lambda: cluster.totals()[0] > ACCOUNTS)
+        lead(cluster, 2)
+        assert isinstance(running.exception(120), AnswerLost)
+        left = thread.submit(db.sql, "ROLLBACK; DELETE FROM account WHERE id < 0; SELECT * FROM mine")
+        assert left.result().fetchall() == [(1,)]
 
 
 def test_an_idle_session_of_connect_keeps_its_connection(cluster: Cluster, connect: Connect) -> None:

@@ -10,7 +10,7 @@ import socket
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import nullcontext
+from contextlib import closing, nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -22,10 +22,12 @@ import pymongo
 import pytest
 from psycopg import errors
 
+import phantomdb
 from phantomdb.cluster.control.health import Health
+from phantomdb.cluster.transactions import local_commits
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.local_commits import LocalCommits
-from phantomdb.core.errors import NotLeader
+from phantomdb.core.errors import CommitUnknown, NotLeader
 from phantomdb.core.roles import Role
 from phantomdb.core.values import Kind
 from phantomdb.frontends.postgres.moving import Departures
@@ -40,6 +42,7 @@ from phantomdb.server.node.shadows.home import RoutedPeer
 from phantomdb.server.node.shadows.shadow import ShadowPeer
 from tests.support.cluster.servers import Nearby, eventually
 from tests.support.cluster.tenants import HERE, TABLES, number_of, sharded_nodes, tenants_at
+from tests.support.postgresql import wire
 
 Connection = psycopg.Connection[Any]
 WHERE = f"SELECT {HERE} FROM (SELECT count(*) FROM task WHERE org = %s) AS rows"
@@ -579,8 +582,117 @@ def test_the_links_to_a_node_that_hangs_are_closed(
     begin_at(link, orgs[1])
     monkeypatch.setattr(links, "SILENT_S", 0.0)
     monkeypatch.setattr(links.Links, "connected", ())
-    with pytest.raises(errors.TransactionResolutionUnknown):
+    with pytest.raises(errors.SerializationFailure):
         link.execute("SELECT pg_sleep(60)")
+    link.rollback()
+
+
+def break_links(monkeypatch: pytest.MonkeyPatch) -> Callable[[], None]:
+    """Returns a function that breaks the links that are opened from now on, and waits until their homes know."""
+    opened, open_ = list[links.Link | None](), links.Links.open
+    monkeypatch.setattr(links.Links, "open", lambda *given: opened.append(open_(*given)) or opened[-1])
+
+    def break_all() -> None:
+        for one in filter(None, opened):
+            one.hang_up()
+            eventually(lambda one=one: one.is_closed)
+
+    return break_all
+
+
+def shown(answers: list[wire.Message]) -> str:
+    """The SQLSTATEs of errors, the status of each ReadyForQuery, and a dot for each completed statement."""
+    parts = {"E": lambda one: one.fields["C"], "Z": lambda one: one.body.decode(), "C": lambda _: "."}
+    return " ".join(parts[one.letter](one) for one in answers if one.letter in parts)
+
+
+def extended(text: str) -> bytes:
+    return wire.parse(text) + wire.bind() + wire.execute()
+
+
+@pytest.mark.parametrize(
+    ("request_", "expected", "rows"),
+    [
+        (wire.query("SELECT 1"), "40001 E", 0),
+        (wire.query("ROLLBACK"), ". I", 0),
+        (wire.query("ROLLBACK TO here"), "40001 E", 0),
+        (wire.query("COMMIT"), "08007 I", 1),
+        (wire.query("COMMIT; BEGIN"), "08007 E", 1),
+        (wire.query("ROLLBACK; INSERT INTO task (org, id) VALUES (0, 0)"), "08007 I", 1),
+        (wire.query("SELECT repeat('x', 1000) FROM generate_series(1, 1000)"), "40001 E", 0),
+        (wire.bind(name="end") + wire.execute() + wire.SYNC, "08007 I", 1),
+        (wire.bind() + wire.execute() + wire.SYNC, "08007 E", 0),
+        (extended("SELECT 1") + wire.SYNC + extended("COMMIT") + wire.SYNC, ". T 08007 I", 1),
+    ],
+    ids=range(10),
+)
+def test_a_session_outlives_the_link_under_its_request(
+    nodes: list[Nearby],
+    link: Connection,
+    orgs: list[int],
+    monkeypatch: pytest.MonkeyPatch,
+    request_: bytes,
+    expected: str,
+    rows: int,
+) -> None:
+    with closing(wire.Wire(host_of(nodes[0].address)[1])) as client:
+        client.start()
+        for text in ("BEGIN", f"INSERT INTO task (org, id) VALUES ({orgs[1]}, 1)", "SAVEPOINT here"):
+            client.ask(wire.query(text))
+        client.ask(wire.parse("COMMIT", "end"), wire.parse("SELECT 2"), wire.SYNC)
+        lose_answers(monkeypatch)
+        answers = client.ask(request_) + (client.ask() if request_.count(wire.SYNC) > 1 else [])
+        monkeypatch.setattr(Member, "takes_sessions", False)
+        assert shown(answers) == expected
+        end = "40001 I" if expected.endswith("E") else ". I"
+        assert shown(client.ask(wire.bind(name="end"), wire.execute(), wire.SYNC)) == end
+    assert value(link, "SELECT count(*) FROM task") == rows
+
+
+def test_a_session_outlives_the_link_of_its_idle_transaction(
+    link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    break_all = break_links(monkeypatch)
+    begin_at(link, orgs[1])
+    link.execute("SET application_name = 'kept'; COMMIT; BEGIN; SET application_name = 'undone'")
+    taken = value(link, "INSERT INTO task (org, id) VALUES (%s, 1) RETURNING n", orgs[1], prepare=True)
+    break_all()
+    with pytest.raises(errors.SerializationFailure):
+        link.execute("COMMIT")
+    assert value(link, "SELECT ARRAY[current_setting('application_name'), lastval()::text]") == ["kept", str(taken)]
+    assert value(link, "INSERT INTO task (org, id) VALUES (%s, 1) RETURNING n", orgs[1], prepare=True) != taken
+
+
+@pytest.mark.parametrize("text", ["SELECT pg_advisory_lock(1)", "PREPARE one AS SELECT 1", "LISTEN news; COMMIT"])
+def test_a_session_ends_with_the_node_that_has_its_state(
+    link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch, text: str
+) -> None:
+    break_all = break_links(monkeypatch)
+    begin_at(link, orgs[1])
+    link.execute(text)
+    break_all()
+    with pytest.raises(psycopg.OperationalError):
+        link.execute("SELECT 1")
+    assert link.closed
+
+
+@pytest.mark.parametrize("at", [0, 1])
+def test_a_session_outlives_a_commit_of_unknown_outcome(
+    nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch, at: int
+) -> None:
+    def unknown(appended: Any, _majority: object) -> None:
+        appended.answer(CommitUnknown())
+
+    monkeypatch.setattr(local_commits, "_answer", unknown)
+    numbers = itertools.count(1)
+    with phantomdb.connect(f"phantomdb://{nodes[at].address}") as db:
+        db.sql("CREATE TEMPORARY TABLE mine ()")
+        for run, text in ((link.execute, "(%s, %s, 0)"), (db.sql, "(?, ?, 0)")):
+            with pytest.raises((errors.TransactionResolutionUnknown, CommitUnknown)):  # once it runs inline
+                for number in itertools.islice(numbers, 1000):
+                    run(f"INSERT INTO task (org, id, n) VALUES {text}", [orgs[at], number])
+            assert run("SELECT max(id) FROM task").fetchone() == (number,)
+        assert db.sql("SELECT * FROM mine").fetchall() == []
 
 
 @pytest.mark.parametrize("why", ["is older", "is stopping"])
@@ -665,7 +777,6 @@ def test_clients_with_a_key_lose_no_commit_while_leaders_change_and_a_node_goes(
         chance, link, counts = random.Random(seed), connect(nodes[0], password=key), [0, 0]
         while not is_over.is_set():
             try:
-                link = connect(nodes[0], password=key) if link.closed else link
                 org = chance.choice(orgs)
                 with link.transaction():
                     for number in (1, 2):
@@ -673,7 +784,8 @@ def test_clients_with_a_key_lose_no_commit_while_leaders_change_and_a_node_goes(
                 counts[0] += 1
                 done.append(org)
             except psycopg.Error as error:
-                counts[1] += error.sqlstate in (None, "08007")
+                assert not link.closed, error
+                counts[1] += error.sqlstate == "08007"
         link.close()
         return counts[0], counts[1]
 

@@ -4,7 +4,9 @@
     HELLO  who the client is                   -->
                                                <--  HELLO
     MOVE   an image, the client's bytes        -->
-                                               <--  DATA   a part of an answer; or DECLINED: nothing has run
+                                               <--  PROGRESS  an answer or a part of one, and how far that is
+                                               <--  DATA   the same, if the home could not go on from there
+                                               <--  DECLINED  nothing has run
     DATA, CANCEL, TERMINATE                    -->
                                                <--  BACK   how many bytes it has handled, an image, the last answer
                                                <--  END    the last words of the session
@@ -26,9 +28,9 @@ from phantomdb.protocol._ext import relaying
 # impossible length, and hangs up.
 MAGIC, MONGO_MAGIC = b"\xfe\xff\xff\xffshd1", b"\xfe\xff\xff\xffmdb1"
 HELLO, MOVE, CANCEL, TERMINATE, DECLINED, BACK, END = (bytes((kind,)) for kind in b"hmctnbe")
-DATA = relaying.DATA
+DATA, PROGRESS = relaying.DATA, relaying.PROGRESS
 FRAME_BYTES_MAX = 1 << 32  # once the other end is known to be a node
-_HEAD = struct.Struct(">QI")  # of MOVE and BACK: a count of bytes, and the size of the image
+_HEAD = struct.Struct(">QI")  # of MOVE, PROGRESS and BACK: a count of bytes, and the size of the image
 
 
 class Hello(Struct):
@@ -45,6 +47,7 @@ class Hello(Struct):
     address: str | None
     pid: int
     started_s: float
+    takes_progress: bool = False  # a node of 0.3.0 does not
 
 
 def with_image(kind: bytes, count: int, image: bytes, data: bytes) -> bytes:

@@ -3,8 +3,8 @@
     here --MOVE--> offered --the first answer--> away --BACK, for all bytes that were sent--> here
                       '--DECLINED, or the link is lost under an idempotent request--> here, where the request runs
 
-While the session is offered, further bytes of the client wait. A link that is lost at any other time ends the client's
-connection with commit_unknown, since the shadow may have committed.
+While the session is offered, further bytes of the client wait. If a link is lost at any other time, the session goes on
+here from the shadow's last PROGRESS, without its transaction. After DATA it cannot, and ends with commit_unknown.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors import CommitUnknown, CorruptionError
 from phantomdb.core.errors.statements import SessionTerminated
+from phantomdb.core.frontends.moving import INSIDE, OUTSIDE, Loss
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol._ext.answering import WAITING_BYTES
@@ -41,6 +42,7 @@ class _Departure(NamedTuple):
     link: Link
     image: bytes
     is_idempotent: bool
+    reached: int
 
 
 class RoutedPeer(HomeEnd, HostedPeer):
@@ -73,9 +75,10 @@ class RoutedPeer(HomeEnd, HostedPeer):
                 raise WouldBlock
             if (link is None or link.is_closed) and (link := self._open(node)) is None:
                 return False
+        reached = INSIDE if self._host.session.in_transaction else OUTSIDE
         if self._host.is_interrupted or (image := self._counterparts[node].hand_over()) is None:
             return False
-        self._departure = _Departure(link, image, is_idempotent)
+        self._departure = _Departure(link, image, is_idempotent, reached)
         return True
 
     def _open(self, node: int) -> Link | None:
@@ -117,7 +120,8 @@ class RoutedPeer(HomeEnd, HostedPeer):
     def _depart(self, request: bytes) -> None:
         assert self._departure is not None
         link = self._link = self._departure.link
-        self._request, link.sent_bytes, link.used_s = request, len(request), math.inf
+        self._request, link.used_s = request, math.inf
+        link.begin(request, self._departure.reached)
         self._host.session.backend.is_away = True
         self._host.note_request(True)  # so that a cancellation comes to stop_waiting()
         link.send_frame(frames.with_image(frames.MOVE, 0, self._departure.image, request))
@@ -165,6 +169,12 @@ class RoutedPeer(HomeEnd, HostedPeer):
             link.close()
         elif kind == DATA:
             self._answer(link, body[1:])
+        elif kind == frames.PROGRESS:
+            answered_bytes, image, rest = frames.image_in(body)
+            if image:
+                self._counterparts[link.node].learn(image)
+            link.note_progress(answered_bytes, int.from_bytes(rest[:1]))
+            self._answer(link, rest[1:])
         elif kind == frames.BACK:
             handled_bytes, image, answer = frames.image_in(body)
             self._counterparts[link.node].take_over(image)
@@ -172,6 +182,7 @@ class RoutedPeer(HomeEnd, HostedPeer):
                 self._host.note_request(False)
                 self._come_back(link, answer)
             else:
+                link.note_progress(handled_bytes, OUTSIDE)
                 self._answer(link, answer)
         elif kind == frames.DECLINED and self._departure is not None:
             link.close()
@@ -222,7 +233,11 @@ class RoutedPeer(HomeEnd, HostedPeer):
                 self._run_here(link)
         except CommitUnknown as error:
             assert self._conversation is not None
-            self._end_with(self._conversation.refusal(error))
+            if (unanswered := link.unanswered()) is None:
+                self._end_with(self._conversation.refusal(error))
+            else:
+                self._counterparts[link.node].recover(Loss(unanswered, link.reached == INSIDE, link.is_partly_answered))
+                self._come_back(link, b"")
 
     def _end_with(self, answer: bytes) -> None:
         self._link = None

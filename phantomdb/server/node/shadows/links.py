@@ -157,6 +157,7 @@ class Links:
             client.origin.address,
             session.backend.number,
             session.backend.started_s,
+            takes_progress=True,
         )
 
     def _greet(self, connection: socket.socket, framing: Framing, hello: Hello) -> None:

@@ -32,7 +32,8 @@ class ShadowPeer(LinkedPeer, HostedPeer):
 
     def __init__(self, links: Links, connection: socket.socket, origin: Origin) -> None:
         super().__init__(links, connection, origin, frontend(PROTOCOL))
-        self._is_vacant = True
+        self._is_vacant = True  # the session is elsewhere
+        self._takes_progress = self._has_told_progress = False  # the second is about the last answer
         self._kind = DATA  # of the frame for the next answer
 
     # ---------------------------------------------------------------- frames from the home node
@@ -70,6 +71,7 @@ class ShadowPeer(LinkedPeer, HostedPeer):
         session.backend.become_shadow(hello.pid, hello.started_s)
         self._moving.begin_as_shadow(session)
         self._counterpart, self._passes_data = self._moving.counterpart(), True
+        self._takes_progress = hello.takes_progress
         self._answer_hello()
         return conversation
 
@@ -96,14 +98,23 @@ class ShadowPeer(LinkedPeer, HostedPeer):
     def send_bytes(self, data: bytes) -> None:
         """Sends a part of an answer, while its request still runs."""
         with self._mutex:
-            self._put_frame(DATA + data)
+            self._put_frame(self._with_progress(data, is_last=False))
+
+    def _with_progress(self, answer: bytes, *, is_last: bool) -> bytes:
+        progress = self._counterpart.progress(answer, is_last) if self._takes_progress else None
+        if progress is None or self._conversation is None:
+            self._has_told_progress = False
+            return DATA + answer
+        (reached, image), self._has_told_progress = progress, True
+        answered_bytes = self._handled_bytes - self._conversation.pending_bytes
+        return frames.with_image(frames.PROGRESS, answered_bytes, image, bytes((reached,)) + answer)
 
     def _put(self, data: bytes) -> None:
         """Sends an answer, and with it the session if that can go."""
         if self._kind is not DATA:
             body = self._kind + data
         elif (image := self._counterpart.hand_back()) is None:
-            body, self._is_vacant = DATA + data, False
+            body, self._is_vacant = self._with_progress(data, is_last=True), False
         else:
             body, self._is_vacant = frames.with_image(frames.BACK, self._handled_bytes, image, data), True
         if self._is_admitted:
@@ -121,6 +132,7 @@ class ShadowPeer(LinkedPeer, HostedPeer):
         super()._finish(answer)
 
     def announce_stop(self) -> None:
-        if self._is_admitted and not self._is_busy:
+        """A home that can go on without this node needs only the end of the link."""
+        if self._is_admitted and not self._is_busy and (self._is_vacant or not self._has_told_progress):
             self._kind = frames.DECLINED if self._is_vacant else frames.END
             super().announce_stop()
