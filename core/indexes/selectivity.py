@@ -14,7 +14,8 @@ import math
 import operator
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Mapping, Sequence
-from datetime import timedelta
+from datetime import UTC, date, datetime, time, timedelta
+from decimal import Decimal
 from itertools import pairwise
 from typing import Any, SupportsFloat
 
@@ -25,7 +26,7 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.terms import Choice, KeyTerm, elements_of
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import PARAMETER, facts
-from phantomdb.core.values import Interval
+from phantomdb.core.values import Interval, Kind
 from phantomdb.core.values.ordering import Key, sort_key
 
 # (column, path) -> the statistics of a stored column, or of a field of the documents in it.
@@ -42,6 +43,15 @@ ARRAY_ITEMS = 8  # assumed for an array with an unknown value
 _SIGNS = {Operation.ADD: 1, Operation.LATER: 1, Operation.SUBTRACT: -1, Operation.EARLIER: -1}
 _FRACTION: Callable[[tuple[object, float]], float] = operator.itemgetter(1)
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+_CONVERSIONS: dict[tuple[type, Kind], Callable[[Any], object]] = {
+    (int, Kind.INT): int,
+    (int, Kind.DECIMAL): Decimal,
+    (int, Kind.FLOAT): float,
+    (Decimal, Kind.DECIMAL): Decimal,
+    (Decimal, Kind.FLOAT): float,
+    (date, Kind.TIMESTAMP): lambda day: datetime.combine(day, time()),
+    (date, Kind.TIMESTAMPTZ): lambda day: datetime.combine(day, time(), UTC),
+}
 
 
 def fraction_of(term: KeyTerm, columns: StatisticsOfColumn) -> float:
@@ -70,7 +80,7 @@ def fraction_between(one: KeyTerm, other: KeyTerm, columns: StatisticsOfColumn) 
     """The fraction of all rows within the two bounds of a range, which are not independent."""
     first, second = fraction_of(one, columns), fraction_of(other, columns)
     statistics = _statistics(one, columns)
-    if statistics is not None and isinstance(one.value, plan.Literal) and isinstance(other.value, plan.Literal):
+    if statistics is not None and _known(one.value) is not None and _known(other.value) is not None:
         return min(first, second, max(first + second - (1 - statistics.null_fraction), NARROW_FRACTION))
     if statistics is not None and (fraction := _of_width(one.value, other.value, statistics)) is not None:
         return fraction
@@ -117,16 +127,31 @@ def _statistics(term: KeyTerm, columns: StatisticsOfColumn) -> ColumnStatistics 
     return columns(term.side.id, term.path) if isinstance(term.side, plan.Column) and not term.is_element else None
 
 
+def _known(value: plan.Expression | None) -> Any:
+    """The value of a literal, also of one that is converted for a column of a wider type. None: only a run knows it.
+    A day begins in UTC here, which is near enough for an estimate."""
+    if isinstance(value, plan.Literal):
+        return value.value
+    if not isinstance(value, plan.Cast) or (inner := _known(value.argument)) is None:
+        return None
+    convert = _CONVERSIONS.get((type(inner), value.type.kind))
+    return None if convert is None else convert(inner)
+
+
+def _is_constant(value: plan.Expression) -> bool:
+    return isinstance(value, plan.Literal) or _known(value) is not None
+
+
 def is_guessed(term: KeyTerm, columns: StatisticsOfColumn) -> bool:
     """Whether only a run knows if few or many rows meet the term. That holds for a bound like a parameter or now(), and
     for equality with an unknown value in a column where most rows have one value."""
     if term.operator in _ORDERS:
-        return not isinstance(term.value, plan.Literal | Choice) and not facts(term.value).columns
+        return not isinstance(term.value, Choice) and not _is_constant(term.value) and not facts(term.value).columns
     return term.operator == "=" and _is_dominated(term, columns)
 
 
 def _is_dominated(term: KeyTerm, columns: StatisticsOfColumn) -> bool:
-    if not isinstance(term.side, plan.Column) or term.is_element or isinstance(term.value, plan.Literal):
+    if not isinstance(term.side, plan.Column) or term.is_element or _is_constant(term.value):
         return False
     if isinstance(term.value, Choice) and not (term.value.is_array and facts(term.value.items[0]).traits & PARAMETER):
         return False
@@ -138,9 +163,9 @@ def _equal(value: plan.Expression | None, statistics: ColumnStatistics | None) -
     if statistics is None:
         return 1 / DISTINCT_VALUES
     there = 1 - statistics.null_fraction
-    if isinstance(value, plan.Literal):
+    if (known := _known(value)) is not None:
         for common, fraction in statistics.most_common:
-            if common == value.value:
+            if common == known:
                 return fraction
         others = statistics.distinct_count - len(statistics.most_common)
         rest = there - _common_fraction(statistics)
@@ -156,11 +181,11 @@ def _common_fraction(statistics: ColumnStatistics) -> float:
 
 
 def _below(term: KeyTerm, statistics: ColumnStatistics | None) -> float:
-    if statistics is None or not isinstance(term.value, plan.Literal) or term.value.value is None:
+    if statistics is None or (known := _known(term.value)) is None:
         return BOUND_FRACTION
     try:
         key = sort_key(term.side.type)
-        at = key(term.value.value)
+        at = key(known)
         is_below = term.operator in ("<", "<=")
         common = sum(fraction for value, fraction in statistics.most_common if _ORDERS[term.operator](key(value), at))
         slices = len(statistics.histogram) - 1
@@ -169,7 +194,7 @@ def _below(term: KeyTerm, statistics: ColumnStatistics | None) -> float:
             return min(1.0, common + (0.0 if statistics.most_common else rest * BOUND_FRACTION))
         # The bounds are in the order of code points. In that of a collation they are still an even sample.
         bounds = sorted(statistics.histogram, key=key) if term.side.type.collation else statistics.histogram
-        below = min(1.0, max(0.0, _slices_below(bounds, key, term.value.value) / slices))
+        below = min(1.0, max(0.0, _slices_below(bounds, key, known) / slices))
         return min(1.0, common + rest * (below if is_below else 1 - below))
     except TypeError:  # the value's class differs from that of the statistics
         return BOUND_FRACTION

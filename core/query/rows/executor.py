@@ -244,12 +244,15 @@ def _cost_of_slow_parts(preparer: _Preparer, root: PhysicalNode) -> float:
 
 
 def _cost_of_printing(node: plan.Node) -> float:
-    """What the vector executor spends on a query whose text depends on its run. Estimates count any call as one
-    comparison, so this is left out where a window or a function of the rows may cost the row executor more."""
+    """What the vector executor spends on a report whose text depends on its run. Estimates count any call as one
+    comparison and no row of a result, so this is left out where those may cost the row executor more."""
     traits = facts(node).traits
     if not traits & (PARAMETER | CONTEXT | VOLATILE) or traits & WINDOW:
         return 0.0
-    calls = (part for part in walk(node) if isinstance(part, plan.Call | plan.AggregateCall))
+    parts = list(walk(node))
+    if not any(isinstance(part, plan.Aggregate | plan.Limit) for part in parts):
+        return 0.0
+    calls = (part for part in parts if isinstance(part, plan.Call | plan.AggregateCall))
     return 0.0 if any(call.operation not in _AS_COUNTED and facts(call).columns for call in calls) else PRINTING_COST
 
 
@@ -302,7 +305,9 @@ def _optimistic(first: _Preparer) -> RowPlan | None:
     preparer = _Preparer(first.catalog, first.engine, first.query, is_forced=False)
     preparer.is_optimistic, preparer.counts_trips = True, first.counts_trips
     root = preparer.root()
-    return RowPlan(preparer, root, int(MOST_COST)) if root.cost + root.once <= MOST_COST else None
+    if root.cost + root.once > MOST_COST:
+        return None
+    return RowPlan(preparer, root, int(MOST_COST + _cost_of_printing(first.query.plan) / 2))  # a row costs about 2
 
 
 def _effects_of_with(tree: plan.Node) -> int:

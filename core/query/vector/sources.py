@@ -32,7 +32,6 @@ from phantomdb.core.query.copies.reading import CopyReading
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.digits import Source
 from phantomdb.core.query.result import Row
-from phantomdb.core.query.rows.executor import most_cost
 from phantomdb.core.query.vector.arrow.rows import scanned_table
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream
 from phantomdb.core.query.vector.table_reading import TableReading, projection_of, sources_of
@@ -45,19 +44,19 @@ from phantomdb.core.tables.rows import RowTransaction
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.fast.prepared import PreparedQueries
     from phantomdb.core.query.fragments.row_sets import RowSet
     from phantomdb.core.query.planning.statistics import PlannerStatistics
     from phantomdb.core.query.vector.lowering.plans import InputTable
 
 SHORT_BYTES = 250  # of a row's texts; with more, a copy costs too much to make it for the first report
+FEW_ROWS = 200  # of a range that the row executor fetches; each takes ten times as long to become Arrow's
 ASSUMED_BYTES = 1000  # of a value whose length the statistics do not tell
 
 
 class _Part(Struct, frozen=True):
     """The part of a table that conditions select. `rows`: a query for the row executor; None if no key or index
-    helps."""
+    helps, or the part is a long range of the primary key."""
 
     access: Access
     rows: plan.Query | None
@@ -113,8 +112,7 @@ class TransactionSource:
             raise UndefinedTable(f'relation "{name}" did not exist at that moment', table=name)
         layout = rows.layout(node.table)
         part = self._part(node, layout, conditions) if conditions else None
-        selected = None if part is None or part.rows is None else self._selected(part.rows, rows, layout.table)
-        if part is not None and selected is not None:
+        if part is not None and part.rows is not None and (selected := self._selected(part.rows, rows)) is not None:
             index = part.access.index
             self.ways.append(Way(node, "rows by the primary key" if index is None else f"rows by index {index.name}"))
             return scanned_table([item.column.type for item in node.columns], selected, scaled)
@@ -229,16 +227,14 @@ class TransactionSource:
             query = plan.Query(
                 plan.Filter(replace(node, as_of=None), condition), tuple(column.name for column in columns), columns
             )
-            return _Part(access, None if access.is_everything else query)
+            is_long_range = access.index is None and not access.choices and access.read_rows > FEW_ROWS
+            return _Part(access, None if access.is_everything or is_long_range else query)
 
         return self.prepared.derived(node, make)
 
-    def _selected(self, query: plan.Query, rows: RowTransaction, table: Table) -> list[Row] | None:
-        """The rows that a key or an index selects; None if there are too many to convert them one by one."""
+    def _selected(self, query: plan.Query, rows: RowTransaction) -> list[Row] | None:
+        """The rows that a key or an index selects; None if there are too many."""
         prepared = self.prepared.of(query, rows.catalog).without_fragments()
-        row_plan = prepared.row_plan(rows.transaction.core)
-        if row_plan is not None and row_plan.estimated_rows > most_cost([self.engine.statistics.of(table)]):
-            return None
         selected: list[Row] | None = prepared.rows(rows.transaction.core, self._parameters, rows, None, self._check)
         return selected
 

@@ -76,6 +76,25 @@ def test_a_plain_query_with_parameters_stays_in_the_row_executor_for_more_rows(d
     assert "rows by the primary key" not in plan  # DuckDB would get so many too slowly that way
 
 
+@pytest.mark.parametrize(
+    ("type_", "value", "condition"),
+    [
+        ("bigint", "n", "x < 300"),
+        ("bigint", "n", "x BETWEEN 101 AND 400"),
+        ("bigint", "greatest(n, 300)", "x = 300"),
+        ("numeric(8, 2)", "n", "x < 300"),
+        ("float8", "n", "x > 2700.5"),
+        ("timestamptz", "date '2020-01-01' + n", "x < date '2020-10-27'"),
+    ],
+)
+def test_statistics_serve_a_literal_of_a_narrower_type(type_, value, condition):
+    with phantomdb.open(":memory:") as db:
+        db.sql(f"CREATE TABLE t AS SELECT ({value})::{type_} AS x FROM generate_series(1, 3000) n")
+        db.sql("CREATE INDEX ON t (x); ANALYZE")
+        estimate = re.findall(r"estimated rows=(\d+)", explained(db, f"SELECT x FROM t WHERE {condition}"))[-1]
+        assert 250 < int(estimate) < 350
+
+
 def test_a_join_with_an_equality_is_left_to_duckdb(db):
     query = "SELECT count(*) FROM job j JOIN job c ON c.parents @> ARRAY[j.id] AND c.n = j.n"
     assert "Executor: vector" in explained(db, query)

@@ -340,8 +340,7 @@ def test_a_row_plan_is_cached_and_gives_right_results_in_concurrent_threads(shop
     "query",
     [
         "SELECT sum(x.total + y.total) FROM orders x, orders y WHERE y.id > x.id",
-        "SELECT count(*) FROM customer c, orders x"
-        " WHERE NOT EXISTS (SELECT 1 FROM orders o WHERE o.total > c.id + x.total + 5000)",
+        "SELECT count(*) FROM customer, orders x WHERE NOT EXISTS (SELECT FROM orders WHERE total > x.total + 5000)",
     ],
 )
 def test_timeout_and_cancel_stop_the_row_executor(shop: SqlSession, query: str) -> None:

@@ -32,7 +32,7 @@ def prepared(sql: SqlSession, text: str, parameters: tuple[int, ...]) -> Prepare
 
 
 def test_a_query_leaves_the_vector_executor_when_its_table_has_shrunk(sql: SqlSession) -> None:
-    text = "SELECT sum(n) FROM t WHERE n + 1 < ?"
+    text = "SELECT sum(n) FROM t WHERE abs(n) < ?"
     query = prepared(sql, text, (9,))
     assert query.is_for_vector
     sql.execute("DELETE FROM t WHERE a >= 2")
