@@ -7,7 +7,6 @@ cimport cython
 
 from phantomdb.core._ext.rows.rows_fields cimport RowsFields
 from phantomdb.core._ext.rows.work_limit cimport admitted
-from phantomdb.core._ext.sessions.session_fields cimport SessionFields
 
 cdef enum:
     TURNS_BETWEEN_PAUSES = 16
@@ -21,14 +20,14 @@ cdef class FrameFields:
     def __init__(self, sql, list values not None, list types not None, result):
         admitted(None)               # an inline run has little time
         self.values, self.types, self.result, self.sql, self.session = values, types, result, sql, sql.session
-        self.rows = (<SessionFields?> self.session).transaction_state.rows
+        self.rows = self.session.transaction_state.rows
         self.place, self.tables, self.domains, self.returned, self.errors = "", NO_TABLES, {}, [], []
 
     cdef object catalog(self):
         return (<RowsFields?> self.rows).catalog
 
     cdef object scope(self):
-        return (<SessionFields> self.session).scope
+        return self.session.scope
 
     cdef int turn(self) except -1:
         admitted(None)
