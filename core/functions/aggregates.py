@@ -20,7 +20,7 @@ from decimal import Decimal
 from functools import partial
 from typing import Any, Generic, TypeVar
 
-from phantomdb.core._ext.kernels.collections import ArrayAggregate, Count, Extreme, StringAggregate
+from phantomdb.core._ext.kernels.collections import ArrayAggregate, Count, Extreme, StringAggregate, Truth
 from phantomdb.core._ext.kernels.numerics import IntSum, NumericAverage, NumericSum
 from phantomdb.core.errors.statements import (
     DatetimeOutOfRange,
@@ -525,32 +525,12 @@ def _folding(combine: Callable[[int, int], int]) -> Callable[[], Fold[int]]:
     return lambda: Fold(combine)
 
 
-class Truth:
-    """bool_or() if `decisive` is true, else bool_and()."""
-
-    def __init__(self, *, decisive: bool) -> None:
-        self._decisive = decisive
-        self._counts = {False: 0, True: 0, None: 0}
-
-    def add(self, value: bool | None) -> None:
-        self._counts[value] += 1
-
-    def remove(self, value: bool | None) -> bool:
-        self._counts[value] -= 1
-        return True
-
-    def result(self) -> bool | None:
-        if self._counts[self._decisive]:
-            return self._decisive
-        return not self._decisive if self._counts[not self._decisive] else None
-
-
 for _name in ("bool_and", "every"):
     aggregate(
         _name,
         (BOOL,),
         BOOL,
-        lambda: Truth(decisive=False),
+        partial(Truth, decisive=False),
         "bool_and({0}){tail}",
         "all are true",
         can_continue=True,
@@ -560,7 +540,7 @@ aggregate(
     "bool_or",
     (BOOL,),
     BOOL,
-    lambda: Truth(decisive=True),
+    partial(Truth, decisive=True),
     "bool_or({0}){tail}",
     "one is true",
     can_continue=True,

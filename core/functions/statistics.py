@@ -13,7 +13,7 @@ from decimal import Decimal
 from functools import partial
 from typing import Any
 
-from phantomdb.core._ext.kernels.collections import Count, OrderedSet
+from phantomdb.core._ext.kernels.collections import Count, Mode, OrderedSet
 from phantomdb.core._ext.kernels.numerics import NumericVariance
 from phantomdb.core._ext.values.moments import MomentSums
 from phantomdb.core.errors.statements import InvalidParameterValue, NumericValueOutOfRange
@@ -234,26 +234,6 @@ class DiscretePercentile(_Sorted):
         return self.values[max(math.ceil(fraction * len(self.values)) - 1, 0)]
 
 
-class Mode:
-    """The most frequent value; the first in order if several are."""
-
-    def __init__(self, types: Sequence[Type]) -> None:
-        self.key = sort_key(types[0])
-        self.runs: list[list[Any]] = []  # [key, value, count]
-
-    def add(self, value: object) -> None:
-        if value is None:
-            return
-        key = self.key(value)
-        if self.runs and self.runs[-1][0] == key:
-            self.runs[-1][2] += 1
-        else:
-            self.runs.append([key, value, 1])
-
-    def result(self) -> object:
-        return max(self.runs, key=lambda run: run[2])[1] if self.runs else None
-
-
 _FRACTION = pattern(r"CAST\('(\d+(?:\.\d+)?(?:e-\d+)?)' AS DOUBLE\)")
 
 
@@ -339,4 +319,12 @@ aggregate(
     _percentile_sql(_discrete_sql),
     "the values at several fractions of the sorted values",
 )
-aggregate("mode", (Like.ELEMENT,), Like.ELEMENT, Mode, None, "the most frequent value", takes_types=True)
+aggregate(
+    "mode",
+    (Like.ELEMENT,),
+    Like.ELEMENT,
+    lambda types: Mode(sort_key(types[0])),
+    None,
+    "the most frequent value",
+    takes_types=True,
+)

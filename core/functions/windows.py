@@ -4,19 +4,18 @@
 
 `rows`: the arguments of each row of the partition, in the window's order. `groups`: the number of each row's group of
 peers, from 0. `frames`: the positions (from 0) of the rows in each row's frame, in order; only first_value, last_value
-and nth_value use them. aggregates.py has the aggregates that windows use. These sequences may be in files, and
-so may the result.
+and nth_value use them. aggregates.py has the aggregates that windows use. These sequences may be in files, so
+the result is any iterable.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from itertools import groupby, repeat
+from itertools import chain, groupby, repeat
 from typing import Any
 
 from phantomdb.core._ext.kernels.windows import dense_rank, edge_value, rank, shifted
-from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core.errors.statements import InvalidArgumentForNthValue, InvalidArgumentForNtile
 from phantomdb.core.functions.duckdb_sql import NULLS, TAIL
 from phantomdb.core.functions.properties import Operation
@@ -43,7 +42,7 @@ def _window(
             FunctionKind.WINDOW,
             arguments,
             result,
-            lambda rows, groups, frames: spooled(python(rows, groups, frames), "window"),
+            python,
             duckdb,
             optional=optional,
             is_strict=False,
@@ -82,7 +81,7 @@ def _ntile(rows: Rows, _groups: Sequence[int], _frames: Frames) -> Iterable[int 
     if count <= 0:
         raise InvalidArgumentForNtile
     size, larger = divmod(len(rows), count)
-    return (number + 1 for number in range(min(count, len(rows))) for _ in range(size + (number < larger)))
+    return chain.from_iterable(repeat(number + 1, size + (number < larger)) for number in range(min(count, len(rows))))
 
 
 def _nth_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> Iterator[object]:

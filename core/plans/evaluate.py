@@ -107,6 +107,8 @@ def compile_expression(
 
 def as_stored(expression: RowExpression) -> RowExpression:
     """The same for a reader that takes the value undecoded, or a Numeric for a Decimal."""
+    if isinstance(expression, CaseValue | Coalesce):
+        return expression.with_values(as_stored)
     return unboxed(expression.source if isinstance(expression, DecodedValue) else expression)
 
 

@@ -91,6 +91,53 @@ cdef class Extreme:
 
 
 @cython.final
+cdef class Truth:
+    cdef bint decisive
+    cdef long long count, decisive_count
+
+    def __init__(self, *, bint decisive):
+        self.decisive = decisive
+
+    def add(self, value):
+        self.take(value, 1)
+
+    def remove(self, value):
+        self.take(value, -1)
+        return True
+
+    cdef int take(self, object value, int step) except -1:
+        if value is not None:
+            self.count += step
+            self.decisive_count += step * (bool(value) == self.decisive)
+        return 0
+
+    def result(self):
+        return (self.decisive_count > 0) == self.decisive if self.count else None
+
+
+@cython.final
+cdef class Mode:
+    cdef object key, best, first, last_key                   # the last two are of the run of equal values
+    cdef long long best_count, count
+
+    def __init__(self, key):
+        self.key = key
+
+    def add(self, value):
+        if value is None:
+            return
+        key = key_of(self.key, value)
+        if not self.count or key != self.last_key:
+            self.first, self.last_key, self.count = value, key, 0
+        self.count += 1
+        if self.count > self.best_count:
+            self.best, self.best_count = self.first, self.count
+
+    def result(self):
+        return self.best
+
+
+@cython.final
 cdef class StringAggregate:
     cdef list pieces
     cdef object empty

@@ -9,6 +9,7 @@ The digits are read from the text of a Decimal, which is made several times as f
 """
 cimport cython
 from cpython.long cimport PyLong_AsLongLongAndOverflow
+from cpython.object cimport Py_GT, Py_LT
 from cpython.unicode cimport PyUnicode_AsUTF8AndSize
 from libc.math cimport isinf, sqrt
 from libc.stdint cimport uint64_t
@@ -16,7 +17,7 @@ from libc.stdlib cimport atoll
 from libc.string cimport memchr, memcpy
 
 from ..rows.call_checks cimport after_call
-from ..rows.row_expressions cimport RowExpression
+from ..rows.row_expressions cimport Constant, RowExpression
 from ..rows.work_limit cimport admitted
 from ..values.numeric cimport NARROW_DIGITS, Numeric, int128, narrow
 
@@ -25,7 +26,7 @@ import decimal
 from phantomdb.core.errors.statements import (DivisionByZero, FeatureNotSupported, InvalidTextRepresentation,
                                               NumericValueOutOfRange)
 
-from ..rows.row_expressions import number_comparison
+from ..rows.row_expressions import number_comparison, numbers_compare
 
 cdef extern from *:
     int leading_zeros "__builtin_clzll"(uint64_t value) noexcept
@@ -515,6 +516,8 @@ cdef class NumericComparison(RowExpression):
 
 
 cpdef RowExpression unboxed(RowExpression expression):
+    if type(expression) is Constant and type((<Constant> expression).constant) is _Decimal:
+        return Constant(numeric_of((<Constant> expression).constant))
     if type(expression) is not NumericCall:
         return expression
     cdef NumericCall call = <NumericCall> expression, twin = NumericCall.__new__(NumericCall)
@@ -619,6 +622,28 @@ cdef class NumericVariance(ExactSum):
 
     def result(self):
         return boxed(variance(self.count, self.sum, self.sum_of_squares, self.is_sample, self.root))
+
+
+@cython.final
+cdef class NumericExtreme:
+    cdef Numeric best
+    cdef bint is_greatest
+
+    def __init__(self, bint is_greatest):
+        self.is_greatest = is_greatest
+
+    def add(self, value):
+        cdef int128 own, best
+        if value is None:
+            return
+        cdef Numeric number = numeric_of(value)
+        if self.best is None or (
+                (own > best if self.is_greatest else own < best) if aligned(number, self.best, &own, &best)
+                else numbers_compare(Py_GT if self.is_greatest else Py_LT, number.decimal(), self.best.decimal())):
+            self.best = number
+
+    def result(self):
+        return boxed(self.best)
 
 
 def variance_of(long long count, total, squares, bint is_sample, root):

@@ -4,12 +4,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeAlias
 
 _Row: TypeAlias = tuple[object, ...]
+_Item: TypeAlias = tuple[int, _Row, _Row, _Row]
 _Frames: TypeAlias = Sequence[Sequence[int]]
 
-def windowed(
-    functions: Iterable[object], is_sorted: bool, rows: Sequence[tuple[_Row, _Row]], is_all: bool
-) -> Iterator[tuple[_Row, _Row]]:
-    """`compute` of WindowRows. `functions`: WindowFunctions. `is_sorted`: the rows are in the order of all of them."""
+def windowed(functions: Iterable[object], sorted_count: int, rows: Sequence[_Item], is_all: bool) -> Iterator[_Item]:
+    """`compute` of WindowRows. `functions`: WindowFunctions; the rows are in the order of the first `sorted_count`."""
 
 def rank(rows: Sequence[_Row], groups: Sequence[int], frames: _Frames) -> Iterator[int]: ...
 def dense_rank(rows: Sequence[_Row], groups: Sequence[int], frames: _Frames) -> Iterator[int]: ...

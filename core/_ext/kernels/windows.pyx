@@ -1,4 +1,4 @@
-"""Computes window functions over buffered rows, one function after another, and one partition after another.
+"""Computes window functions over buffered rows, one order after another, and one partition after another.
 
 core/query/rows/window_calls.py says what each function needs. An *item* is a row on its way through them: its number in
 the input, its inputs for all functions, its columns, and the results so far. All that is as long as a partition is
@@ -12,7 +12,7 @@ from ..rows.spilling.sorter cimport Sorter
 from ..rows.spilling.spool cimport Spool, new_spool
 
 from bisect import bisect_left, bisect_right
-from itertools import islice
+from itertools import chain, islice
 
 from ..rows.row_expressions import same
 
@@ -28,65 +28,67 @@ cdef enum:                           # the fields of an item
 
 cdef dict BOUNDS = {"unbounded preceding": FROM_FIRST, "preceding": BEFORE, "current row": AT_ROW, "following": AFTER,
                     "unbounded following": TO_LAST}
-cdef object _same = same
+cdef object _same = same, MISSING = object()
 
 
-def windowed(functions, bint is_sorted, rows, bint is_all):
-    cdef Py_ssize_t first = 0, known = len(rows)
+def windowed(functions, Py_ssize_t sorted_count, rows, bint is_all):
+    cdef Py_ssize_t first = 0, known = len(rows), number
     cdef _Window window
     cdef bint is_as_given = True
-    items = _numbered(rows)
-    for function in functions:
+    cdef list sharing = []
+    items = rows
+    for number, function in enumerate(functions):
         window = _Window(function, first)
-        if not (is_sorted or function.follows_order or (is_as_given and not window.keys)):
-            items, is_as_given = _in_order(window, items, is_as_given), False
-        items = _computed(window, items)
+        if sharing and not (function.follows_order and window.partition_count == (<_Window> sharing[0]).partition_count):
+            items, sharing = _computed(sharing, items), []
+        if not (number < sorted_count or function.follows_order or (is_as_given and not window.keys)):
+            items, is_as_given = in_order(window, items, is_as_given), False
+        sharing.append(window)
         known = known if is_all else min(known, window.known_count(rows))
         first += len(function.expressions)
-    return islice(_results(items), known)
+    return islice(_computed(sharing, items) if sharing else items, known)
 
 
-def _numbered(rows):
-    cdef Py_ssize_t number = 0
-    for row in rows:
-        yield number, (<tuple> row)[0], (<tuple> row)[1], ()
-        number += 1
-
-
-def _results(items):
-    for item in items:
-        yield (<tuple> item)[<int> SAVED], (<tuple> item)[<int> RESULTS]
-
-
-def _in_order(_Window window, items, bint is_as_given):
+cdef object in_order(_Window window, object items, bint is_as_given):
     """Peers keep the order of the input, whatever other functions have done to it."""
     cdef Sorter sorter = Sorter(window.directions + [(False, False)] * (not is_as_given), "window")
-    cdef list keys
+    cdef list keys = [None] * len(sorter.directions)
     for item in items:
-        keys = window.keys_of((<tuple> item)[<int> INPUTS])
+        window.read_keys((<tuple> item)[<int> INPUTS], keys)
         if not is_as_given:
-            keys.append((<tuple> item)[<int> NUMBER])
+            keys[len(keys) - 1] = (<tuple> item)[<int> NUMBER]
         sorter.add(keys, item)
-    for item in sorter.finished():
-        yield item
+    return iter(sorter)              # which frees its rows at their end
 
 
-def _computed(_Window window, items):
-    """The items, each with one more result."""
-    cdef _Partition partition = None
-    cdef list keys, last = None
-    cdef Py_ssize_t equal_count = 0
-    for item in items:
-        keys = window.keys_of((<tuple> item)[<int> INPUTS])
-        if last is not None and (equal_count := common_length(keys, last)) < window.partition_count:
-            yield from partition.with_results()
-            partition = None
-        if partition is None:
-            partition = _Partition(window)
-        partition.append(item, equal_count < len(keys))
-        last = keys
-    if partition is not None:
-        yield from partition.with_results()
+def _computed(list windows not None, items):
+    """The items, each with one more result for each of the windows, which have the same partitions and order."""
+    cdef _Window window = windows[0]
+    cdef _Rows rows = _Rows()
+    cdef list keys = [None] * len(window.keys), last = keys[:], values
+    cdef Py_ssize_t equal_count = 0, position
+    for item in chain(items, (None,)):
+        if item is not None:
+            keys, last = last, keys
+            window.read_keys((<tuple> item)[<int> INPUTS], keys)
+            equal_count = common_length(keys, last) if rows.size else 0
+        if rows.size and (item is None or equal_count < window.partition_count):
+            values = [iter(_Partition(one, rows).values()) for one in windows]
+            for position in range(rows.size):
+                yield with_results(rows.items.at(position), values)
+            rows, values = _Rows(), None
+        if item is not None:
+            rows.append(item, equal_count < len(keys))
+
+
+cdef tuple with_results(tuple item, list values):
+    """`values`: an iterator for each function."""
+    cdef tuple results = item[<int> RESULTS]
+    for one in values:
+        if (value := next(one, MISSING)) is MISSING:
+            raise ValueError("a window function has not given a value for each row")
+        results += (value,)
+    return item[<int> NUMBER], item[<int> INPUTS], item[<int> SAVED], results
 
 
 cdef Py_ssize_t common_length(list keys, list others) except -1:
@@ -117,12 +119,11 @@ cdef class _Window:
         self.start, self.stop = BOUNDS[function.start], BOUNDS[function.stop]
         self.is_by_rows, self.shift = function.is_by_rows, function.shift
 
-    cdef list keys_of(self, tuple inputs):
-        cdef list keys = []
+    cdef list read_keys(self, tuple inputs, list keys):
         cdef Py_ssize_t at
         for at in range(len(self.keys)):
             key, value = self.keys[at], inputs[self.first_key + at]
-            keys.append(value if value is None or key is _same else key(value))
+            keys[at] = value if value is None or key is _same else key(value)
         return keys
 
     cdef Py_ssize_t known_count(self, rows) except -1:
@@ -130,27 +131,22 @@ cdef class _Window:
         if self.function.awaited_keys is None or not len(rows):
             return max(0, len(rows) - self.function.awaited_rows)
         cdef Py_ssize_t width = len(self.function.awaited_keys), count = len(rows) - 1
-        cdef list last = self.keys_of(rows[count][0])
-        while count and common_length(self.keys_of(rows[count - 1][0]), last) >= width:
+        cdef list keys = [None] * len(self.keys), last = self.read_keys(rows[count][<int> INPUTS], keys[:])
+        while count and common_length(self.read_keys(rows[count - 1][<int> INPUTS], keys), last) >= width:
             count -= 1
         return count
 
 
 @cython.final
-cdef class _Partition:
-    """As a sequence, it has the arguments of each row."""
+cdef class _Rows:
+    """The items of one partition."""
 
-    cdef _Window window
     cdef Spool items
     cdef Spool groups                # the number of each row's group of peers
     cdef Spool starts                # the first position of each group
     cdef Py_ssize_t size
-    # Of RANGE with an offset: the keys of the values that are not NULL, ascending, and where those rows are.
-    cdef Spool compared
-    cdef Py_ssize_t first_value, values_end
 
-    def __init__(self, _Window window):
-        self.window = window
+    def __cinit__(self):
         self.items, self.groups, self.starts = new_spool("window"), new_spool("window"), new_spool("window")
 
     cdef int append(self, object item, bint begins_group) except -1:
@@ -160,6 +156,22 @@ cdef class _Partition:
         self.groups.append(self.starts.count() - 1)
         self.size += 1
         return 0
+
+
+@cython.final
+cdef class _Partition:
+    """Those rows as one function sees them. As a sequence, it has the arguments of each."""
+
+    cdef _Window window
+    cdef Spool items, groups, starts
+    cdef Py_ssize_t size
+    # Of RANGE with an offset: the keys of the values that are not NULL, ascending, and where those rows are.
+    cdef Spool compared
+    cdef Py_ssize_t first_value, values_end
+
+    def __cinit__(self, _Window window not None, _Rows rows not None):
+        self.window, self.items, self.groups, self.starts = window, rows.items, rows.groups, rows.starts
+        self.size = rows.size
 
     cdef inline tuple inputs(self, Py_ssize_t position):
         return <tuple> (<tuple> self.items.at(position))[<int> INPUTS]
@@ -176,25 +188,11 @@ cdef class _Partition:
         position += self.size if position < 0 else 0
         return self.inputs(position)[self.window.first:self.window.first + self.window.count]
 
-    def with_results(self):
-        cdef Py_ssize_t position = 0
-        cdef tuple item
+    cdef object values(self):
         function = self.window.function
         if function.is_pure:
-            frames = self.frames() if function.needs_frames else ()
-            values = function.python(self, self.groups.contents(), frames)
-        else:
-            values = self.folded() if function.can_continue and not function.exclude else self.each_folded()
-        for value in values:
-            if position == self.size:
-                break
-            item = self.items.at(position)
-            yield item[<int> NUMBER], item[<int> INPUTS], item[<int> SAVED], <tuple> item[<int> RESULTS] + (value,)
-            position += 1
-        else:
-            if position == self.size:
-                return
-        raise ValueError(f"a window function has not given a value for each of {self.size} rows")
+            return function.python(self, self.groups.contents(), self.frames() if function.needs_frames else ())
+        return self.folded() if function.can_continue and not function.exclude else self.each_folded()
 
     # ---- frames
 
@@ -295,7 +293,7 @@ cdef class _Partition:
         make = self.window.function.python
         state = make()
         cdef bint removes = self.window.function.removes and hasattr(state, "remove")
-        add, value = state.add, None
+        add, result, value = state.add, state.result, None
         for position in range(self.size):
             self.frame_of(position, &start, &stop)
             if position and (stop == start if done_stop == done_start else start == done_start and stop == done_stop):
@@ -306,11 +304,11 @@ cdef class _Partition:
                     done_start += 1
             if start != done_start or stop < done_stop:
                 state, done_start, done_stop = make(), start, start
-                add = state.add
+                add, result = state.add, state.result
             while done_stop < stop:
                 self.apply(add, done_stop)
                 done_stop += 1
-            value = after_call(state.result())
+            value = after_call(result())
             yield value
 
 

@@ -17,7 +17,7 @@ CALL: Final[int]  # state = make(); state.add(*values) for each row; state.resul
 KEEP: Final[int]  # likewise, and the state keeps the values
 
 _Compared = Callable[[Any], object] | None  # what to compare a value by, None for itself
-_Pair = tuple[tuple[Any, ...], tuple[object, ...]]
+_Item = tuple[int, tuple[Any, ...], tuple[object, ...], tuple[object, ...]]
 
 class Collector(Operator):
     """Buffers all its rows before it returns the first, each as a tuple of the values at the positions `saved`."""
@@ -33,8 +33,9 @@ class SortRows(Collector):
         are computed once more for each start."""
 
 class WindowRows(Operator):
-    """Rows with window function values. compute(rows, is_all) gets (values of `expressions`, saved values) for each
-    row, and yields (saved values, values for `positions`). The first row that fails one of `tests` ends them.
+    """Rows with window function values. compute(rows, is_all) gets (its number, values of `expressions`, saved values,
+    ()) for each row, and yields these with the values for `positions` in the last place. The first row that fails one
+    of `tests` ends them.
 
     With `first_count` it reads only that many rows at first, and twice as many each time that more are needed. Unless
     these are all, `compute` leaves out the last rows, whose values later ones may change."""
@@ -43,7 +44,7 @@ class WindowRows(Operator):
         self,
         source: Operator,
         expressions: Iterable[RowExpression],
-        compute: Callable[[Sequence[_Pair], bool], Iterable[_Pair]],
+        compute: Callable[[Sequence[_Item], bool], Iterable[_Item]],
         saved: Iterable[int],
         positions: Iterable[int],
         first_count: int,

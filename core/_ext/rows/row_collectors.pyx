@@ -127,8 +127,9 @@ cdef class SortRows(Collector):
 
 @cython.final
 cdef class WindowRows(Operator):
-    """Rows with window function values. compute(rows, is_all) gets (values of `expressions`, saved values) for each
-    row, and yields (saved values, values for `positions`). The first row that fails one of `tests` ends them.
+    """Rows with window function values. compute(rows, is_all) gets (its number, values of `expressions`, saved values,
+    ()) for each row, and yields these with the values for `positions` in the last place. The first row that fails one
+    of `tests` ends them.
 
     With `first_count` it reads only that many rows at first, and twice as many each time that more are needed. Unless
     these are all, `compute` leaves out the last rows, whose values later ones may change."""
@@ -159,7 +160,7 @@ cdef class WindowRows(Operator):
             if self.is_all:
                 return 0
             self.read_more(execution)
-        saved, values = result
+        _, _, saved, values = result
         restore(execution.frame, self.saved, saved)
         restore(execution.frame, self.positions, values)
         if not passes(self.tests, execution.frame):
@@ -172,12 +173,13 @@ cdef class WindowRows(Operator):
         cdef list frame = execution.frame
         cdef Py_ssize_t count = self.buffered.count(), most = 2 * count or self.first_count
         if count:                    # a join goes on with the outer row that it has left in the frame
-            restore(frame, self.saved, self.buffered.at(count - 1)[1])
+            restore(frame, self.saved, self.buffered.at(count - 1)[2])
         while most == 0 or self.buffered.count() < most:
             if not pull(self.source, execution):
                 self.is_all = True
                 break
-            self.buffered.append((admitted(computed(self.expressions, frame)), pick(frame, self.saved)))
+            inputs = admitted(computed(self.expressions, frame))
+            self.buffered.append((self.buffered.count(), inputs, pick(frame, self.saved), ()))
         self.results = islice(self.compute(self.buffered.contents(), self.is_all), self.given_count, None)
         if self.is_all:
             self.buffered = None

@@ -632,6 +632,9 @@ cdef class CaseValue(RowExpression):
         self.branches = [(expression_of(condition), expression_of(value)) for condition, value in branches]
         self.default = expression_of(default)
 
+    def with_values(self, change):
+        return CaseValue([(condition, change(value)) for condition, value in self.branches], change(self.default))
+
     cdef object value(self, object row):
         for condition, value in self.branches:
             if (<RowExpression> condition).value(row) is True:
@@ -647,6 +650,9 @@ cdef class Coalesce(RowExpression):
 
     def __init__(self, arguments):
         self.arguments = expressions(arguments)
+
+    def with_values(self, change):
+        return Coalesce(map(change, self.arguments))
 
     cdef object value(self, object row):
         cdef RowExpression argument

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from functools import partial, reduce
 from typing import Any
 
+from phantomdb.core._ext.kernels.numerics import NumericExtreme
 from phantomdb.core._ext.rows.row_collectors import (
     ADD,
     CALL,
@@ -47,7 +48,7 @@ from phantomdb.core.query.rows.parts import (
     Preparer,
     cost_of_all,
 )
-from phantomdb.core.query.rows.sorted_aggregates import sorted_aggregate, state_maker
+from phantomdb.core.query.rows.sorted_aggregates import inputs_of, sorted_aggregate, state_maker, takes_stored
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.ordering import equated_by, is_plain
 
@@ -144,11 +145,14 @@ def _remembers_most(preparer: Preparer, node: plan.Aggregate, call: plan.Aggrega
 
 
 def _inputs(assembly: Assembly, call: plan.AggregateCall) -> list[RowExpression]:
-    """The arguments, then the keys of ORDER BY. A count or a sum of numerics needs no value to be decoded."""
-    inputs = assembly.expressions([*call.arguments, *[key.expression for key in call.order_by]])
-    is_sum = call.operation in _TOTALS and call.arguments[0].type.kind is Kind.DECIMAL
-    takes_stored = (is_sum or call.operation is Operation.COUNT) and not (call.is_distinct or call.order_by)
-    return list(map(as_stored, inputs)) if takes_stored else inputs
+    inputs = assembly.expressions(inputs_of(call))
+    return list(map(as_stored, inputs)) if takes_stored(call) or _is_numeric_extreme(call) else inputs
+
+
+def _is_numeric_extreme(call: plan.AggregateCall) -> bool:
+    if call.operation not in _EXTREMES or call.is_distinct or call.order_by:
+        return False
+    return call.type.kind is Kind.DECIMAL and not call.type.has_key
 
 
 def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
@@ -171,6 +175,8 @@ def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
         return call, KEEP, distinct, sorted_aggregate(make, call, is_distinct=sorts_out_repeats)
     if call.operation in _EXTREMES and is_plain(types[0]):
         return call, LEAST if call.operation is Operation.MINIMUM else GREATEST, None, None
+    if _is_numeric_extreme(call):
+        return call, CALL, None, partial(NumericExtreme, call.operation is Operation.MAXIMUM)
     if call.operation in _TOTALS and types[0].kind is Kind.INT:
         return call, ADD, distinct, overload.python().of_integers
     if call.operation in _TOTALS and types[0].kind is Kind.FLOAT:

@@ -25,7 +25,7 @@ from phantomdb.core.query.rows.parts import (
 from phantomdb.core.query.rows.sorts import sorted_by
 from phantomdb.core.values.ordering import row_key
 
-Pair = tuple[tuple[object, ...], tuple[object, ...]]  # as WindowRows gives and takes them
+Item = tuple[int, tuple[object, ...], tuple[object, ...], tuple[object, ...]]  # as WindowRows gives and takes them
 
 
 def set_operation(preparer: Preparer, node: plan.SetOperation, wanted: Preference | None) -> PhysicalNode:
@@ -92,23 +92,23 @@ def _of_sides(node: plan.SetOperation, wanted: Preference | None) -> list[Prefer
     ]
 
 
-def _remaining(node: plan.SetOperation) -> Callable[[Sequence[Pair], bool], Iterator[Pair]]:
+def _remaining(node: plan.SetOperation) -> Callable[[Sequence[Item], bool], Iterator[Item]]:
     """A function that selects the rows of the left side that remain after INTERSECT or EXCEPT."""
     key = row_key([column.type for column in node.columns])
     is_except = node.kind is plan.SetKind.EXCEPT
 
-    def select(rows: Sequence[Pair], _is_all: bool) -> Iterator[Pair]:
+    def select(rows: Sequence[Item], _is_all: bool) -> Iterator[Item]:
         others: KeyCounts[tuple[object, ...]] = KeyCounts("distinct")
         seen: KeyCounts[tuple[object, ...]] = KeyCounts("distinct")
-        for row, _ in rows:
+        for _, row, _, _ in rows:
             if not row[-1]:
                 others.add(key(row))
-        for row, saved in rows:
-            if not row[-1]:  # the end of the left side
+        for item in rows:
+            if not (row := item[1])[-1]:  # the end of the left side
                 break
             earlier = seen.add(this := key(row))
             if (node.is_all or not earlier) and (earlier < others.count(this)) is not is_except:
-                yield saved, ()
+                yield item
 
     return select
 

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
+from itertools import count
 from typing import Any, Protocol
 
 from phantomdb.core._ext.kernels.collections import SortedAggregate
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Overload
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import VOLATILE, facts
+from phantomdb.core.values import Kind
 from phantomdb.core.values.ordering import sort_key
 
 
@@ -34,13 +37,34 @@ def state_maker(overload: Overload, call: plan.AggregateCall, *, is_moving: bool
     return partial(overload.python, function, call.arguments[1] == plan.TRUE, is_moving)
 
 
+def inputs_of(call: plan.AggregateCall) -> list[plan.Expression]:
+    """Returns the arguments, and then those keys of ORDER BY that are none of them."""
+    keys = zip(_places(call), call.order_by, strict=True)
+    return [*call.arguments, *[key.expression for position, key in keys if position >= len(call.arguments)]]
+
+
+def _places(call: plan.AggregateCall) -> Iterator[int]:
+    """Yields the position of each key of ORDER BY among the inputs."""
+    further = count(len(call.arguments))
+    for key in call.order_by:
+        is_argument = key.expression in call.arguments and not facts(key.expression).traits & VOLATILE
+        yield call.arguments.index(key.expression) if is_argument else next(further)
+
+
+def takes_stored(call: plan.AggregateCall) -> bool:
+    """Whether the state needs no value to be decoded: that of a count, or of sums of numerics."""
+    if call.is_distinct or call.order_by:
+        return False
+    is_sum = call.operation in (Operation.SUM, Operation.AVERAGE) or call.overload.partial == "power sums"
+    return call.operation is Operation.COUNT or (is_sum and call.arguments[0].type.kind is Kind.DECIMAL)
+
+
 def sorted_aggregate(make: StateMaker, call: plan.AggregateCall, *, is_distinct: bool) -> StateMaker:
     """Wraps `make`, which makes the state of an aggregate. `is_distinct`: equal arguments are added once."""
-    count = len(call.arguments)
     orders = [
         (position, sort_key(key.expression.type), key.is_descending, key.nulls_first)
-        for position, key in enumerate(call.order_by, count)
+        for position, key in zip(_places(call), call.order_by, strict=True)
     ]
     compared = call.arguments if is_distinct else ()
     distinct = [(position, sort_key(argument.type), False, False) for position, argument in enumerate(compared)]
-    return partial(SortedAggregate, make, count, tuple(orders), tuple(distinct))
+    return partial(SortedAggregate, make, len(call.arguments), tuple(orders), tuple(distinct))

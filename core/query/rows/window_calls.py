@@ -5,15 +5,17 @@ Pure window functions come from functions/windows.py; an aggregate adds the rows
 
 from __future__ import annotations
 
+from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.frames import require_offset, shift_of
 from phantomdb.core.functions.properties import RANKINGS, Operation
 from phantomdb.core.functions.registry import FunctionKind, resolve
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import as_stored
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.plan import BoundKind, FrameUnit
-from phantomdb.core.query.rows.parts import NotForRows
-from phantomdb.core.query.rows.sorted_aggregates import sorted_aggregate, state_maker
+from phantomdb.core.query.rows.parts import Assembly, NotForRows
+from phantomdb.core.query.rows.sorted_aggregates import inputs_of, sorted_aggregate, state_maker, takes_stored
 from phantomdb.core.values.ordering import Key, sort_key
 
 
@@ -45,7 +47,8 @@ class WindowFunction:
         self.can_continue = overload.can_continue
         if call.is_distinct or call.order_by:
             self.python, self.can_continue = sorted_aggregate(self.python, call, is_distinct=call.is_distinct), False
-        arguments = [*call.arguments, *[key.expression for key in call.order_by]]
+        arguments = inputs_of(call)
+        self._takes_stored = takes_stored(call)
         self.unit = FrameUnit.RANGE if frame is None else frame.unit
         self.is_by_rows = self.unit is FrameUnit.ROWS
         self.start = BoundKind.UNBOUNDED_PRECEDING if frame is None else frame.start
@@ -94,6 +97,10 @@ class WindowFunction:
             self.awaited_keys = keys
         if distance is not None:
             self.awaited_keys, self.awaited_rows = None, distance
+
+    def compiled(self, assembly: Assembly) -> list[RowExpression]:
+        inputs = assembly.expressions(self.expressions)
+        return [as_stored(one) if self._takes_stored and at < self.count else one for at, one in enumerate(inputs)]
 
 
 def _distance(offset: plan.Expression | None) -> int | None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
+from itertools import takewhile
 
 from phantomdb.core._ext.kernels.windows import windowed
 from phantomdb.core._ext.rows.row_collectors import WindowRows
@@ -119,11 +120,12 @@ class _Window:
         functions = self._functions
         columns = tuple([item.column for item in self._node.items])
         expressions = [expression for function in functions for expression in function.expressions]
-        compute = partial(windowed, functions, first_count > 0)
+        served = functions if first_count else list(takewhile(partial(_has_order, below), functions))
+        compute = partial(windowed, functions, len(served))
 
         def make(assembly: Assembly) -> Operator:
             operator = assembly.lazy_operator(below)
-            compiled = assembly.expressions(expressions)
+            compiled = [one for function in functions for one in function.compiled(assembly)]
             saved = assembly.unique_slots(below.columns)
             assembly.block(columns)
             tests = assembly.expressions(bounds)
@@ -143,6 +145,11 @@ class _Window:
         )
         physical.kept = below.columns if not first_count and any(map(_sorts, self._calls.values())) else ()
         return physical
+
+
+def _has_order(below: PhysicalNode, function: WindowFunction) -> bool:
+    order = order_of(function.sort_keys)
+    return len(order) == len(function.sort_keys) and below.has_order(order)
 
 
 def _sorts(call: plan.WindowCall) -> bool:

@@ -285,7 +285,7 @@ def test_window_functions_give_the_same_values_in_both_executors(
     resolved = registry.resolve(name, types)
     assert resolved.overload.kind is FunctionKind.WINDOW
     rows = [tuple(x if argument == "x" else argument for argument in arguments) for x in ORDERED]
-    assert resolved.overload.python(rows, GROUPS, FRAMES) == pytest.approx(list(expected))
+    assert list(resolved.overload.python(rows, GROUPS, FRAMES)) == pytest.approx(list(expected))
     connection.register("w", pa.table({"n": list(range(6)), "x": pa.array(ORDERED, pa.int32())}))
     order = "x" if name in ("rank", "dense_rank", "percent_rank", "cume_dist") else "x, n"
     with functions.statement(context.StatementContext()) as statement:
@@ -303,7 +303,7 @@ def test_wrong_counts_of_window_functions_are_refused(
     ):
         resolved = registry.resolve(name, types)
         with pytest.raises(QueryError) as caught:
-            resolved.overload.python([tuple(int(argument.strip("()")) for argument in arguments)], [0], [[0]])
+            list(resolved.overload.python([tuple(int(argument.strip("()")) for argument in arguments)], [0], [[0]]))
         assert caught.value.sqlstate == sqlstate
         with functions.statement(context.StatementContext()) as statement, pytest.raises(QueryError) as caught:
             try:

@@ -80,6 +80,46 @@ class ArrayAggregate:
         return self.values.copy() or None
 
 
+class Truth:
+    """bool_or() if `decisive` is true, else bool_and()."""
+
+    def __init__(self, *, decisive: bool) -> None:
+        self._decisive = decisive
+        self._counts = {False: 0, True: 0, None: 0}
+
+    def add(self, value: bool | None) -> None:
+        self._counts[value] += 1
+
+    def remove(self, value: bool | None) -> bool:
+        self._counts[value] -= 1
+        return True
+
+    def result(self) -> bool | None:
+        if self._counts[self._decisive]:
+            return self._decisive
+        return not self._decisive if self._counts[not self._decisive] else None
+
+
+class Mode:
+    """The most frequent value; the first in order if several are."""
+
+    def __init__(self, types: Sequence[Type]) -> None:
+        self.key = sort_key(types[0])
+        self.runs: list[list[Any]] = []  # [key, value, count]
+
+    def add(self, value: object) -> None:
+        if value is None:
+            return
+        key = self.key(value)
+        if self.runs and self.runs[-1][0] == key:
+            self.runs[-1][2] += 1
+        else:
+            self.runs.append([key, value, 1])
+
+    def result(self) -> object:
+        return max(self.runs, key=lambda run: run[2])[1] if self.runs else None
+
+
 def nullif(types: Sequence[Type], value: T | None, other: T | None) -> T | None:
     if value is None or other is None:
         return value

@@ -27,29 +27,29 @@ _UNBOUNDED = (BoundKind.UNBOUNDED_PRECEDING, BoundKind.UNBOUNDED_FOLLOWING)
 
 
 def windowed(
-    functions: Sequence[WindowFunction], is_sorted: bool, rows: Sequence[tuple[Row, Row]], is_all: bool
-) -> Iterator[tuple[Row, Row]]:
-    items: Iterable[Item] = ((number, inputs, saved, ()) for number, (inputs, saved) in enumerate(rows))
+    functions: Sequence[WindowFunction], sorted_count: int, rows: Sequence[Item], is_all: bool
+) -> Iterator[Item]:
+    items: Iterable[Item] = rows
     first, known = 0, len(rows)
     for function in map(_Plain, functions):
-        items = function.of(items, first, is_sorted=is_sorted)
+        items = function.of(items, first, is_sorted=sorted_count == len(functions))
         known = known if is_all else min(known, function.known_count(rows, first))
         first += len(function.expressions)
-    return ((saved, values) for _, _, saved, values in islice(items, known))
+    return islice(items, known)
 
 
 class _Plain:
     def __init__(self, function: WindowFunction) -> None:
         vars(self).update(vars(function))
 
-    def known_count(self, rows: Sequence[tuple[Row, Row]], first: int) -> int:
-        """How many of the first rows in the window's order have values that no further row changes. Each row begins
-        with its inputs, among which those of this function are at `first`."""
+    def known_count(self, rows: Sequence[Item], first: int) -> int:
+        """How many of the first rows in the window's order have values that no further row changes. The inputs of
+        this function are at `first`."""
         if self.awaited_keys is None:
             return max(0, len(rows) - self.awaited_rows)
         width, count = len(self.awaited_keys), len(rows) - 1
-        last = self._keys_of(rows[count][0], first)[:width]
-        while count and self._keys_of(rows[count - 1][0], first)[:width] == last:
+        last = self._keys_of(rows[count][1], first)[:width]
+        while count and self._keys_of(rows[count - 1][1], first)[:width] == last:
             count -= 1
         return count
 

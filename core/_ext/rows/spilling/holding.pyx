@@ -5,7 +5,8 @@ The first megabyte of each collection is free, so a small statement only adds up
 cimport cython
 from cpython.bytearray cimport PyByteArray_AS_STRING
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from cpython.object cimport PyObject, Py_TYPE
+from cpython.object cimport PyObject
+from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 from libc.errno cimport EINTR, EIO, errno
 from libc.stdint cimport int64_t
 from posix.mman cimport MAP_FAILED, MAP_SHARED, PROT_READ, PROT_WRITE, mmap, munmap
@@ -14,6 +15,8 @@ from posix.unistd cimport close, pread, pwrite
 from datetime import date, datetime
 from decimal import Decimal
 from importlib import import_module
+
+from ...values.numeric import Numeric
 
 cdef extern from "Python.h":
     Py_ssize_t PyUnicode_GET_LENGTH(object text) noexcept
@@ -27,7 +30,7 @@ cdef enum:
     MEASURED_DEPTH = 100
 
 cdef Py_ssize_t free_bytes = 1 << 20
-cdef object _date = date, _datetime = datetime, _Decimal = Decimal
+cdef object _date = date, _datetime = datetime, _Decimal = Decimal, _Numeric = Numeric
 
 
 def set_free_bytes(Py_ssize_t size):
@@ -41,42 +44,49 @@ cdef Py_ssize_t batch_bytes() noexcept:
 
 
 cpdef Py_ssize_t size_of(object value) except -1:
-    return measured(value, 0)
+    return measured(<PyObject *> value, 0)
 
 
-cdef inline Py_ssize_t measured(object value, int depth) except -1:
-    cdef PyObject *kind = <PyObject *> Py_TYPE(value)
-    if kind == <PyObject *> int or kind == <PyObject *> float:
+cdef inline Py_ssize_t measured(PyObject *value, int depth) except -1:
+    """The value is borrowed: counting its references would take as long as all the rest."""
+    cdef void *kind = value.ob_type
+    if kind == <void *> int or kind == <void *> float:
         return 32
-    if kind == <PyObject *> str:
-        return 64 + PyUnicode_GET_LENGTH(value) * PyUnicode_KIND(value)
-    if value is None or kind == <PyObject *> bool:
+    if kind == <void *> str:
+        return 64 + PyUnicode_GET_LENGTH(<object> value) * PyUnicode_KIND(<object> value)
+    if value == <PyObject *> None or kind == <void *> bool:
         return 0
-    if kind == <PyObject *> _Decimal:
+    if kind == <void *> _Decimal:
         return 112
-    if kind == <PyObject *> bytes:
-        return 48 + PyBytes_GET_SIZE(value)
-    if kind == <PyObject *> _datetime or kind == <PyObject *> _date or depth > MEASURED_DEPTH:
+    if kind == <void *> _Numeric:
+        return 88
+    if kind == <void *> bytes:
+        return 48 + PyBytes_GET_SIZE(<object> value)
+    if kind == <void *> _datetime or kind == <void *> _date or depth > MEASURED_DEPTH:
         return 48
-    return measured_parts(value, depth)
+    return measured_row(value, depth) if kind == <void *> tuple else measured_parts(<object> value, depth)
+
+
+cdef Py_ssize_t measured_row(PyObject *row, int depth) except -1:
+    cdef Py_ssize_t size = 48, i
+    for i in range(PyTuple_GET_SIZE(<object> row)):
+        size += 8 + measured(PyTuple_GET_ITEM(<object> row, i), depth + 1)
+    return size
 
 
 cdef Py_ssize_t measured_parts(object value, int depth) except -1:
     cdef Py_ssize_t size = 0, count, step, i
     kind = type(value)
-    if kind is tuple:
-        for item in <tuple> value:
-            size += 8 + measured(item, depth + 1)
-        return 48 + size
     if kind is list:
         count = len(<list> value)
         step = 1 + count // MEASURED_ITEMS
         for i in range(count // step):
-            size += measured((<list> value)[i * step], depth + 1)
+            item = (<list> value)[i * step]
+            size += measured(<PyObject *> item, depth + 1)
         return 64 + 8 * count + size * step
     if kind is dict:
         for name, item in (<dict> value).items():
-            size += 32 + measured(name, depth + 1) + measured(item, depth + 1)
+            size += 32 + measured(<PyObject *> name, depth + 1) + measured(<PyObject *> item, depth + 1)
         return 128 + size
     return 32 + value.__sizeof__()
 

@@ -10,6 +10,7 @@ from random import Random
 import pytest
 
 from phantomdb.core._ext.kernels import collections
+from phantomdb.core._ext.kernels.numerics import NumericExtreme
 from phantomdb.core.values import NUMERIC, TEXT, array
 from phantomdb.core.values.casts import to_text
 from phantomdb.core.values.ordering import sort_key
@@ -18,7 +19,7 @@ from tests.support.oracles.outcomes import assert_same
 
 pytestmark = pytest.mark.seeds(3)
 
-NUMBERS = [None, *map(Decimal, ["1", "1.0", "1.00", "2", "-3.5", "NaN", "Infinity"])]
+NUMBERS = [None, *map(Decimal, ["1", "1.0", "1.00", "2", "-3.5", "NaN", "Infinity", "1e40"])]
 TEXTS = [None, "", "a", "b", "NuLl", "nulls", "a b", "\v", "\xa0", '"', "\\", "{", ","]
 BY_NUMBER, BY_TEXT = sort_key(NUMERIC), sort_key(TEXT)
 
@@ -43,6 +44,21 @@ def test_one_of_the_values_is_chosen(seed):
                 partial(oracle.Extreme, precedes, [NUMERIC]),
             )
             assert_same(*[partial(folded, make) for make in states], list(zip(values)))
+            numerics = partial(NumericExtreme, precedes is gt)
+            assert_same(partial(folded, numerics), partial(folded, states[1]), list(zip(values)))
+        modes = partial(collections.Mode, BY_NUMBER), partial(oracle.Mode, [NUMERIC])
+        assert_same(*[partial(folded, make) for make in modes], list(zip(values * 2)))
+
+
+@pytest.mark.parametrize("decisive", [False, True])
+def test_truth_values_come_and_go(seed, decisive):
+    values = Random(seed).choices([None, False, True], k=200)
+    kernel, plain = collections.Truth(decisive=decisive), oracle.Truth(decisive=decisive)
+    for at, value in enumerate(values):
+        for state in (kernel, plain):
+            state.add(value)
+            assert at < 2 or state.remove(values[at - 2])
+        assert kernel.result() is plain.result()
 
 
 def test_values_are_collected_in_their_order(seed):

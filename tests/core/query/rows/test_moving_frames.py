@@ -52,7 +52,6 @@ def test_rows_that_have_left_leave_no_trace(db, type_, values, names):
         (aggregates.DoubleSum, "sum(n::float8)"),
         (aggregates.MovingExtreme, "min(n)"),
         (aggregates.MovingExtreme, "max(n * 0)"),
-        (aggregates.Truth, "bool_or(n < 0)"),
     ],
 )
 def test_each_row_is_added_once(db, monkeypatch, state, call):

@@ -8,6 +8,7 @@ from decimal import Decimal
 
 import pytest
 
+import phantomdb
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
@@ -116,3 +117,24 @@ def test_windows_over_few_rows_take_the_row_executor(sql: SqlSession) -> None:
         assert "Executor: rows" in executor(window)  # for so few rows, whatever the frame
     with pytest.raises(InvalidParameterValue):
         sql.execute("SELECT sum(k) OVER (ORDER BY id ROWS ? PRECEDING) FROM t", (-1,))
+
+
+@pytest.mark.parametrize(
+    ("window", "expected"),
+    [
+        ("ORDER BY id", [(1, 1), (2, 3), (3, 6), (4, 10)]),
+        ("ORDER BY id DESC", [(4, 10), (3, 9), (2, 7), (1, 4)]),
+        ("ORDER BY g, id", [(1, 1), (2, 3), (3, 6), (4, 10)]),
+        ("ORDER BY g, id DESC", [(2, 3), (1, 2), (4, 10), (3, 7)]),
+        ("PARTITION BY g ORDER BY id", [(1, 1), (2, 3), (1, 3), (2, 7)]),
+        ("ORDER BY g, -id", [(2, 3), (1, 2), (4, 10), (3, 7)]),
+    ],
+)
+def test_a_window_sorts_unless_the_key_has_its_order(window, expected):
+    with phantomdb.open(":memory:") as db:
+        db.sql(
+            "CREATE TABLE t (g int, id int, PRIMARY KEY (g, id)); INSERT INTO t VALUES (0, 1), (0, 2), (1, 3), (1, 4)"
+        )
+        calls = f"rank() OVER ({window}), sum(id) OVER ({window}), count(*) OVER (ORDER BY g, id)"
+        rows = db.sql(f"SELECT id, {calls} FROM t").fetchall()
+        assert sorted(rows) == [(number, *values, number) for number, values in enumerate(expected, 1)]
