@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from functools import partial
@@ -69,12 +69,13 @@ class Destination(NamedTuple):
 class _Source:
     """Where the value of one hashed column is: the parameter `key`, what that function gives, or else among the text's
     constants. A plan does not say which constant has become which literal, so `places` has all that have been equal to
-    it so far."""
+    it so far. A block of DO is its own shape, and has the `value` itself."""
 
-    __slots__ = ("_casters", "_type", "key", "places")
+    __slots__ = ("_casters", "_type", "key", "places", "value")
 
     def __init__(self, type_: Type, key: Key | OfSession | None, places: Sequence[int]) -> None:
         self._type, self.key, self.places = type_, key, places
+        self.value: object = None
         self._casters: dict[Type, Callable[[object], object]] = {}
 
     def converted(self, value: object) -> object:
@@ -110,6 +111,7 @@ class Bound(NamedTuple):
     keys: Sequence[Key]
     may_write: bool = True
     is_one_read: bool = False
+    is_of_block: bool = False
 
 
 class TextRoutes:
@@ -137,7 +139,9 @@ class TextRoutes:
         try:
             values = []
             for source in known.sources:
-                if not callable(source.key):
+                if source.value is not None:
+                    value = source.value
+                elif not callable(source.key):
                     value = constants[source.places[0]] if source.key is None else parameter(source.key)
                 elif session is None or (value := source.key(session)) is None:
                     return None
@@ -179,6 +183,8 @@ def _lifted(text: str) -> tuple[str, Sequence[object]] | None:
         lifted = sql_text.lift(text) if len(text) <= TEXT_CHARACTERS_MAX else None
     except UnicodeEncodeError:
         return None
+    if lifted is not None and lifted[0][:2].upper() == "DO":
+        return text, ()
     return None if lifted is None else (lifted[0], lifted[2][0] if lifted[2] else lifted[1])
 
 
@@ -191,24 +197,39 @@ def _learned(
     by_policies: bool,
 ) -> _TextRoute:
     lasts_s, version = math.inf, sql.session.permanent_catalog().version
-    for statement in statements[:STATEMENTS_MAX]:
-        if (bound := bound_for_route(sql, statement, parameters_of)) is None:
-            continue
+    for bound in _all_bound(sql, statements, parameters_of):
         traits, route = traits_of(bound.statement), route_in(sql, bound.statement) or ()
         keys: Sequence[Key | OfSession | None] = bound.keys
         if by_policies and len(statements) == 1:  # an earlier statement might change the settings
             route, keys = _route_by_policies(sql, bound)
         earlier = chain(() if before is None else before.sources, repeat(None))
         sources = [_source(column, keys, constants, next(earlier)) for column in route]
-        if route and all(source.key is not None or source.places for source in sources):
+        for source, (_, given) in zip(sources, route, strict=True):
+            source.value = given.value if bound.is_of_block and isinstance(given, plan.Literal) else None
+        if route and all(source.key is not None or source.places or source.value is not None for source in sources):
             known = _TextRoute(FRESH_S, route, sources)
-            if len(statements) == 1:
+            if len(statements) == 1 and not bound.is_of_block:  # a block may commit
                 known.is_single, known.is_one_read = True, bound.is_one_read
                 if not bound.may_write:
                     known.is_still_read = partial(_is_current, sql.session.engine.tables.catalogs, version)
             return known
         lasts_s = min(lasts_s, _longer(before) if traits & ROUTINE else FRESH_S)
     return _TextRoute(lasts_s)
+
+
+def _all_bound(
+    sql: BaseSqlSession, statements: Sequence[Statement], parameters_of: Callable[[Statement], Parameters]
+) -> Iterator[Bound]:
+    """Yields the plans among which the route of a text is looked for."""
+    if len(statements) == 1 and statements[0].kind == "DoStmt":
+        from phantomdb.frontends.sql.routines.block_plans import plans_of
+
+        options = [item["DefElem"] for item in statements[0].node["DoStmt"]["args"]]
+        for text in [option["arg"]["String"]["sval"] for option in options if option["defname"] == "as"]:
+            yield from (Bound(statement, (), is_of_block=True) for statement in plans_of(sql, text))
+    for statement in statements[:STATEMENTS_MAX]:
+        if (bound := bound_for_route(sql, statement, parameters_of)) is not None:
+            yield bound
 
 
 def _route_by_policies(sql: BaseSqlSession, bound: Bound) -> tuple[Route, Sequence[Key | OfSession | None]]:

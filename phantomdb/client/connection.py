@@ -69,7 +69,7 @@ _ISOLATION = "default_transaction_isolation"
 # The attributes of a Connection that belong to its session at one server.
 _OF_THE_SESSION = (
     *("identity", "transport", "_patience", "_welcome", "version", "statements", "results", "_forgotten", "number"),
-    *("_interrupted", "_abandoned", "_is_in_doubt", "is_borrowed", "can_lend"),
+    *("_interrupted", "_abandoned", "_is_in_doubt", "is_borrowed", "can_lend", "routes_by_policies"),
 )
 
 Beginning = tuple[object, ...]  # the call that has begun a transaction
@@ -110,6 +110,7 @@ class Connection:
         self.lender: Connection | None = None  # has this one's own session, while its transaction is at another node
         self.is_borrowed = is_routed  # the session runs statements for others, and keeps no values of sequences
         self.can_lend = False  # the server knows such sessions
+        self.routes_by_policies = False
         self.snapshot_timestamp = 0  # of the transaction of the call "begin"
         self._beginning: tuple[int, Beginning] = -1, ()  # with the number of that call
         self._dialer, self.driver, self.turn = dialer, driver, driver.new_turn()
@@ -225,6 +226,7 @@ class Connection:
             },
         )
         self.transport, self.version, self.can_lend = transport, self._welcome.version, self._welcome.can_lend
+        self.routes_by_policies = self._welcome.routes_by_policies
         self._patience = Watch(self._dialer, self.driver, self._welcome).wait
         session.reported, self._is_in_doubt = 0, False
         if self._welcome.is_spread and not self._routes.are_used:

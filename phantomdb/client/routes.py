@@ -2,6 +2,7 @@
 
     "route" --> which parameters are hashed, and the node of each hash slot
     parameters --> key --> MurmurHash3 --> hash slot --> a connection of that node's pool
+    a tenant that only a policy names: "route" tells the hash slot itself, which holds for the session's settings
 
     a statement on its own      runs on the borrowed connection, which reports the values that it takes of sequences
     db.run(), db.transaction()  at their first statement they begin again on the borrowed socket, and keep it to the end
@@ -12,6 +13,7 @@ Only a session that holds nothing is served so. Any node gives the same answer, 
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
@@ -36,6 +38,7 @@ AVOIDED_S = 10.0  # for a node that could not be reached
 ROUTES_MAX = 1000
 
 Subject = str | tuple[str]  # the text of a statement, or the name of a collection
+Key = Subject | tuple[str, frozenset[tuple[str, str]]]  # the latter: a text and the settings of a session
 Values = Sequence[Any] | Mapping[str, Any]
 
 
@@ -59,6 +62,9 @@ class _Route:
         self.hash_slot, self.lasts_s, self.until_s = hash_slot, lasts_s, time.monotonic() + lasts_s
 
 
+_BY_SETTINGS = _Route(None, math.inf)  # of a text whose routes are kept for each session's settings
+
+
 class Routes:
     """The routes of one pool, whose threads or tasks share them without a lock. `new_pool` makes a pool for another
     target."""
@@ -68,7 +74,7 @@ class Routes:
         self.are_used = False  # a server has said that tables are sharded
         self.pools: dict[str, Pool] = {}  # by the address of their node
         self._leaders: Sequence[str | None] = ()  # by hash slot; empty: they are to be asked for
-        self._routes: dict[Subject, _Route] = {}
+        self._routes: dict[Key, _Route] = {}
         self._avoided_until: dict[str, float] = {}
 
     def renew(self) -> None:
@@ -210,6 +216,8 @@ class Routes:
         if route is None and isinstance(subject, str):  # many texts never come again
             self._note(subject, _Route(None, 0.0))
             return None
+        if route is _BY_SETTINGS:
+            route = self._routes.get(_with_settings(subject, home))
         if route is None or now_s >= route.until_s or (route.hash_slot is not None and not leaders):
             route, leaders = await self._ask(home, subject, values, route)
         if route.hash_slot is None or not leaders:
@@ -224,21 +232,27 @@ class Routes:
         self, home: Connection, subject: Subject, values: Values, before: _Route | None
     ) -> tuple[_Route, Sequence[str | None]]:
         call = ("route", subject, values) if isinstance(subject, str) else ("collection_route", *subject)
-        columns, leaders = None, self._leaders
+        columns, leaders, named = None, self._leaders, []
+        flags = [True] * (home.can_lend + (home.routes_by_policies and isinstance(subject, str)))
         if home.can_lend or not isinstance(subject, str) or isinstance(values, list | tuple):
             with suppress(NotSendable):
-                columns, leaders = Done.value_of(await home.call(*call, *[True] * home.can_lend))
+                columns, leaders, *named = Done.value_of(await home.call(*call, *flags))
         if columns is not None and not isinstance(subject, str):  # an older node has a number for _id
             columns = [(field or "_id", kind) for field, kind in columns]
-        if columns is None:  # a function has a route once it has run
+        lasts_s = FRESH_S if all(leaders) else ELECTION_S
+        if columns is not None:
+            route = _Route(hash_slot_function(columns), lasts_s)
+        elif named and (hash_slot := named[0]) is not None:
+            route = _Route(lambda _values: hash_slot, lasts_s)
+            self._note(subject, _BY_SETTINGS)
+        else:  # a function has a route once it has run
             route = _Route(None, FIRST_S if before is None else min(max(2 * before.lasts_s, FIRST_S), FRESH_S))
-        else:
-            route = _Route(hash_slot_function(columns), FRESH_S if all(leaders) else ELECTION_S)
-        self._note(subject, route)
+        is_by_settings = columns is None and self._routes.get(subject) is _BY_SETTINGS
+        self._note(_with_settings(subject, home) if is_by_settings else subject, route)
         self._leaders = leaders
         return route, leaders
 
-    def _note(self, subject: Subject, route: _Route) -> None:
+    def _note(self, subject: Key, route: _Route) -> None:
         if len(self._routes) >= ROUTES_MAX:
             self._routes.clear()
         self._routes[subject] = route
@@ -288,6 +302,10 @@ class Routes:
     def _avoid(self, address: str) -> None:
         self._avoided_until[address], self._leaders = time.monotonic() + AVOIDED_S, ()
         self.pools[address].target.servers.go_to(address)
+
+
+def _with_settings(subject: Subject, home: Connection) -> Key:
+    return str(subject), frozenset(home.session.settings.items())
 
 
 def hash_slot_function(columns: Sequence[Sequence[Any]]) -> Callable[[Any], int]:

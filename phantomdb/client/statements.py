@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
@@ -23,6 +24,7 @@ from phantomdb.protocol.types import type_of_wire
 Parameters = Sequence[object] | Mapping[str, object]
 _CHANGES = ("INSERT", "UPDATE", "DELETE", "MERGE")  # tags
 _ROUTED = (list, tuple, dict)  # parameters that are sent as they are
+_ABOUT_ROWS = re.compile(r"\s*(SELECT|WITH|INSERT|UPDATE|DELETE|MERGE|TABLE|DO)\b", re.IGNORECASE)
 
 
 async def sql(connection: Connection, text: str, parameters: Parameters = ()) -> Result:
@@ -32,6 +34,8 @@ async def sql(connection: Connection, text: str, parameters: Parameters = ()) ->
     if isinstance(parameters, _ROUTED) and parameters:
         return await routes.run(_sql, connection, text, parameters, text, parameters)
     was_outside = connection.session.transaction is NONE
+    if isinstance(parameters, _ROUTED) and connection.routes_by_policies and _ABOUT_ROWS.match(text):
+        return await routes.run(_sql, connection, text, parameters, text, parameters)
     result = await _sql(connection, text, parameters)
     if was_outside and result.tag == "BEGIN" and ";" not in text:
         connection.note_beginning("sql", text, ())

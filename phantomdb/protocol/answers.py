@@ -80,6 +80,7 @@ class Welcome(Struct):
     message_bytes_max: int = MESSAGE_BYTES_MAX
     has_roles: bool = False  # it has taken the greeting's role and claims
     can_lend: bool = False  # it knows "lend" and "keep", and has routes for all statements
+    routes_by_policies: bool = False  # its "route" takes that argument
 
     @classmethod
     def of(cls, value: dict[str, Any]) -> Self:

@@ -368,8 +368,9 @@ SECTIONS: dict[str, list[Call]] = {
         Call(
             "route",
             {"text": str, "parameters": Parameters},
-            "`done` [columns or nil, leaders], for a statement that this connection has run",
-            optional={"borrows": Flag},
+            "`done` [columns or nil, leaders], for a statement that this connection has run; "
+            "with `by policies` also a hash slot or nil",
+            optional={"borrows": Flag, "by policies": Flag},
         ),
         Call("collection_route", {"name": str}, "the same; the one parameter is `_id`", optional={"borrows": Flag}),
         Call(

@@ -407,7 +407,7 @@ class Calls(SessionCalls):
                 about["leader"] = getattr(member.identity.locations.get(member.node.raft.leader), "client", None)
             if member.is_sharded:
                 about["is_spread"] = True
-            about["can_lend"] = True
+            about["can_lend"] = about["routes_by_policies"] = True
             if self._version > 1 and identity is None:  # it may be asking about a silent node
                 about["down"] = member.down()
         return Done(about)
@@ -574,15 +574,21 @@ class Calls(SessionCalls):
             answer.names, answer.types = list(result.names), self._wire_types
         return answer
 
-    def call_route(self, text: str, parameters: Any, borrows: bool = False) -> Answer:
+    def call_route(self, text: str, parameters: Any, borrows: bool = False, by_policies: bool = False) -> Answer:
         """Tells the route of a statement: [its hashed parameters or nil, the node of each hash slot]. Unless the client
-        `borrows` sessions, only a statement that leaves nothing in its session has one."""
-        return self._routed(routes.of_statement(self._frontend("sql"), text, parameters, may_leave_state=borrows))
+        `borrows` sessions, only a statement that leaves nothing in its session has one. `by_policies`: a third item is
+        the hash slot that the session's policies name instead, or nil."""
+        sql = self._frontend("sql")
+        route = routes.of_statement(sql, text, parameters, may_leave_state=borrows) if parameters else None
+        answer = self._routed(route)
+        if by_policies:
+            answer.value.append(None if route or not answer.value[1] else routes.by_policies(sql, text, parameters))
+        return answer
 
     def call_collection_route(self, name: str, has_fields: bool = False) -> Answer:
         return self._routed(routes.of_collection(self.session, name, has_fields=has_fields))
 
-    def _routed(self, route: routes.Route | None) -> Answer:
+    def _routed(self, route: routes.Route | None) -> Done:
         member = None if self._server.host is None else self._server.host.member
         return Done([None, []] if member is None or not member.is_sharded else [route, routes.leaders(member)])
 

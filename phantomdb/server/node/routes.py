@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY
@@ -41,6 +43,25 @@ def of_statement(sql: SqlSession, text: str, parameters: Parameters, *, may_leav
         (bound.keys[given.index], int(type_.kind)) for type_, given in route if isinstance(given, plan.Parameter)
     ]
     return columns if len(columns) == len(route) else None
+
+
+def by_policies(sql: SqlSession, text: str, parameters: Parameters) -> int | None:
+    """Returns the hash slot that the policies of the session's role give a statement, whatever its parameters."""
+    from phantomdb.frontends.sql.routes import NotLearned, TextRoutes
+
+    session = sql.session
+    if not isinstance(role := session.identity.role, str):
+        return None
+    routes, names = session.engine.shared(TextRoutes), ((session.name, session.scope.search_path), role)
+    find = partial(routes.find, names, text, dict[int | str, object]().__getitem__, session)
+    with suppress(NotLearned):
+        try:
+            destination = find()
+        except NotLearned:
+            routes.learn(names, sql, text, lambda _: parameters, by_policies=True)
+            destination = find()
+        return None if destination is None else destination.hash_slot
+    return None
 
 
 def of_collection(session: Session, name: str, *, has_fields: bool) -> Route | None:

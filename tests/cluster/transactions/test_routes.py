@@ -397,6 +397,25 @@ def test_a_session_moves_with_its_transactions(db: Any, tenants: list[tuple[int,
 
 
 @pytest.mark.slow
+def test_a_tenant_that_only_a_policy_names_is_routed(db: Any, tenants: list[tuple[int, int]]) -> None:
+    db.sql("""CREATE TABLE item (org int, id int, PRIMARY KEY (org, id)) PARTITION BY HASH (org);
+              CREATE ROLE member; GRANT ALL ON item TO member; ALTER TABLE item ENABLE ROW LEVEL SECURITY;
+              CREATE POLICY own ON item USING (org = current_setting('app.org')::int)""")
+    db.executemany("INSERT INTO item VALUES (?, 1)", [[org] for org, _ in tenants])
+    with db.session(role="member") as session:
+
+        def node_of(org: int) -> Any:
+            session.sql(f"SET app.org = {org}")
+            rows = {session.sql(f"SELECT org, {HERE} FROM item").fetchone()}
+            with session.transaction() as txn:
+                rows.add(txn.sql(f"SELECT org, {HERE} FROM item WHERE id = ?", [1]).fetchone())
+            assert {tenant for tenant, _ in rows} == {org}
+            return len(rows) == 1 and rows.pop()[1]
+
+        until_at_their_nodes(tenants, node_of)
+
+
+@pytest.mark.slow
 def test_a_session_with_a_role_has_it_at_every_node(db: Any, tenants: list[tuple[int, int]]) -> None:
     db.sql("CREATE ROLE guest; GRANT SELECT ON task TO guest")
     db.sql("ALTER TABLE task ENABLE ROW LEVEL SECURITY")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import uuid
 from collections.abc import Iterator
 from decimal import Decimal
+from itertools import product
 from typing import Any
 
 import pytest
@@ -100,6 +101,24 @@ def test_a_value_that_no_row_has_is_no_error_and_spoils_no_route(sql: Any, odd: 
     destination(sql, text, odd, routes=routes)
     found = destination(sql, text, TENANT, routes=routes)
     assert found and found.hash_slot == HASH_SLOT([TENANT])
+
+
+@pytest.mark.parametrize(
+    ("block", "is_routed"),
+    [
+        ("BEGIN FOR n IN 0..9 LOOP DELETE FROM task WHERE id = n AND org = {}; END LOOP; END", True),
+        ("DECLARE t int := {}; r record; BEGIN INSERT INTO task VALUES (t, r.id); END", True),
+        ("BEGIN PERFORM FROM unknown; IF EXISTS (SELECT FROM task WHERE org = {}) THEN COMMIT; END IF; END", True),
+        ("DECLARE t int; BEGIN DELETE FROM task WHERE org = t AND id = {}; END", False),
+        ("BEGIN DELETE FROM task WHERE org = {}; EXECUTE current_user; END", False),
+        ("BEGIN DELETE FROM task WHERE org = {}; TRUNCATE plan; END", False),
+    ],
+)
+def test_a_block_goes_to_the_tenant_that_it_names(sql: Any, block: str, is_routed: bool) -> None:
+    routes = TextRoutes()
+    for text, tenant in product(("DO $$ {} $$", " /**/ do LANGUAGE plpgsql '{}'"), (TENANT, OTHER)):
+        expected = Destination(HASH_SLOT([tenant]), False, False, False) if is_routed else None
+        assert destination(sql, text.format(block.format(tenant)), routes=routes) == expected
 
 
 def test_several_hashed_columns_give_the_hash_slot_of_their_row(sql: Any) -> None:
