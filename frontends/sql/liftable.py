@@ -19,8 +19,8 @@ from phantomdb.core.catalog.objects import Function, Index, Schema, Table
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.values import TEXT, Kind
-from phantomdb.core.values.casts import caster
+from phantomdb.core.values import BIGINT, OID, TEXT, Kind, Type
+from phantomdb.core.values.casts import Caster, caster
 from phantomdb.frontends.sql.binding.datatypes import type_named, type_of
 from phantomdb.frontends.sql.syntax.lifting import Liftable
 from phantomdb.frontends.sql.syntax.parse import Statement, change_in, names_of, nodes_in
@@ -80,10 +80,21 @@ def liftable(statement: Statement, names: Names) -> Liftable:
         arrays=numbered(_constants(_arrays(statement.node))),
         nested=nested,
         shown=numbered(finder.shown),
-        readers={number: caster(TEXT, type_, True) for number, type_ in types.items() if type_ != TEXT},
+        readers={number: _reader(type_) for number, type_ in types.items() if type_ != TEXT},
         intervals=frozenset([number for number, type_ in types.items() if type_.innermost.kind is Kind.INTERVAL]),
         inserted=numbered(finder.inserted),
     )
+
+
+def _reader(type_: Type) -> Caster:
+    """Returns a function that raises unless a text can be the parameter of a cast to the type."""
+    return _read_oid if type_.name == OID.name else caster(TEXT, type_, True)
+
+
+def _read_oid(text: str) -> int:
+    """Refuses a negative oid, too, which a parameter cannot be while a cluster has nodes of an earlier release."""
+    number: int = OID.data_type.narrow(caster(TEXT, BIGINT, True)(text), BIGINT)
+    return number
 
 
 def changes_liftable(before: Catalog, after: Catalog) -> bool:
@@ -479,11 +490,13 @@ def _constants(nodes: Iterable[pg.Node]) -> Iterator[pg.A_Const]:
 
 
 def _without_casts(node: pg.Node) -> pg.Node:
-    """Returns the operand in DATE '2024-03-01' or ('{1}'::int2[])::integer[]. A cast to a user's type, to oid, or
-    to regclass and its like keeps its operand, since the catalog tells what that means."""
+    """Returns the operand in DATE '2024-03-01' or ('{1}'::int2[])::integer[]. A cast to a user's type, or to
+    regclass and its like keeps its operand, since the catalog tells what that means. So does one to oid, but for a
+    quoted constant, which _reader() can test."""
     while (cast := node.get("TypeCast")) is not None:
         name = names_of(cast["typeName"]["names"])[-1]
-        if name.startswith(("reg", "oid")) or type_named(name) is None:
+        is_quoted_oid = name == "oid" and _is_quoted(cast["arg"]) and "arrayBounds" not in cast["typeName"]
+        if (name.startswith(("reg", "oid")) and not is_quoted_oid) or type_named(name) is None:
             break
         node = cast["arg"]
     return node

@@ -56,6 +56,7 @@ def own_answers(sql: SqlSession, some: list[str]) -> list[object]:
     [
         "SELECT id FROM item WHERE name = ANY (ARRAY['w§', 'w1§']) ORDER BY id",
         "SELECT id FROM item WHERE id = ANY ('{§,NULL}')",
+        "SELECT typname, format_type('2§'::pg_catalog.oid, NULL), '§'::oid FROM pg_type WHERE oid = '2§'::oid",
         "SELECT count(*) FROM item WHERE id <> ALL (ARRAY[§, 3]::bigint[])",
         "SELECT id FROM item WHERE § = ANY (tags)",
         "SELECT id FROM item WHERE (name, id) > ('w§', §) ORDER BY name, id LIMIT 3",
@@ -169,6 +170,7 @@ def test_shown_fractions_share_a_plan_with_those_of_the_same_digits(sql: SqlSess
     [
         "SELECT 1.5, 'ä' FROM item WHERE id = 99 AND day > DATE '2024-01-§'",
         "UPDATE item SET day = '2024-01-§'::date WHERE false",
+        "SELECT 1 FROM item WHERE false AND id = '§00000000'::oid",
         "INSERT INTO item (id, name, day) VALUES (10§, 'ä', DATE '2024-01-§')",
         "SELECT * FROM (VALUES (0.§, DATE '2024-01-01')) v WHERE nosuch",
     ],
@@ -181,6 +183,13 @@ def test_an_error_has_its_code_and_position_whether_or_not_its_text_is_lifted(sq
 
     assert any(list(map(sql.generalized, texts(pattern))))
     assert error_of(sql.execute) == error_of(lambda text: sql.run(Statement(text)))
+
+
+def test_a_negative_oid_among_lifted_ones_stands_for_its_bits(sql: SqlSession) -> None:
+    for text in texts("SELECT '§'::oid"):
+        sql.execute(text)
+    assert sql.generalized("SELECT '99'::oid") and not sql.generalized("SELECT '-1'::oid")
+    assert sql.execute("SELECT '-1'::oid").fetchall() == [(2**32 - 1,)]
 
 
 def test_a_typed_literal_is_read_with_the_settings_and_the_clock_of_its_run(sql: SqlSession) -> None:
