@@ -33,6 +33,7 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UndefinedObject,
 )
+from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS
 from phantomdb.core.query.fast.control import Control
 from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS
 from phantomdb.core.query.fast.statements import Prepared
@@ -472,7 +473,9 @@ class Statements:
         with this tag. A BEGIN with modes always gives up: it needs beginning()."""
         if tag in ("SAVEPOINT", "RELEASE"):
             return self.savepoint_shortcut(statement, tag)
-        if not tag or statement.control != tag or "chain" in (node := statement.node["TransactionStmt"]):
+        if tag not in CONTROL_TAGS or statement.control != tag:  # the second parses it
+            return None
+        if "chain" in (node := statement.node["TransactionStmt"]):
             return None
         shortcut = self._shortcut(Control(tag, statement.text), ())
         return shortcut._replace(run=lambda *_: None) if shortcut is not None and "options" in node else shortcut

@@ -178,7 +178,7 @@ def _parts(item: CatalogObject) -> Iterator[tuple[Part | None, object, Sequence[
         yield from ((trigger, trigger.condition, (trigger.function,)) for trigger in item.triggers)
         yield from ((policy, policy, policy.depends_on) for policy in item.policies)
         for column in item.columns:
-            if column.domain or column.element_domain or column.generated or not _uses_nothing(column.type):
+            if column.domain or column.element_domain or column.generated or not uses_nothing(column.type):
                 yield column, (column.type, column.generated), (column.domain, column.element_domain)
             if column.default or column.sequence:
                 yield Default(column), column.default, (column.sequence,)
@@ -241,7 +241,7 @@ def _ids_in(node: Struct) -> Sequence[int | None]:
 
 
 @lru_cache(maxsize=256)
-def _uses_nothing(type_: Type) -> bool:
+def uses_nothing(type_: Type) -> bool:
     """Whether the type is built in and contains no other type or object, as most types are."""
     return not extension_used_by(type_) and not any(
         field and isinstance(field, Struct | tuple) for field in astuple(type_)
@@ -250,4 +250,4 @@ def _uses_nothing(type_: Type) -> bool:
 
 def _may_use(node: Struct) -> bool:
     """False for the most common nodes, which hold no id and name nothing."""
-    return type(node) not in _WITHOUT_IDS and not (type(node) is Type and _uses_nothing(node))
+    return type(node) not in _WITHOUT_IDS and not (type(node) is Type and uses_nothing(node))

@@ -156,16 +156,12 @@ class _Writer:
         self, catalog: Catalog, owner: Table | Domain | Function, is_pretty: bool, is_of_trigger: bool
     ) -> None:
         self.catalog, self.owner, self.is_pretty = catalog, owner, is_pretty
-        self.names: Mapping[int, str] = {VALUE_ID: "VALUE"}
+        self.names: Mapping[int, tuple[str, str]] = {VALUE_ID: ("VALUE", "")}  # as it stands, and to be quoted
         self.of_domains: set[int] = set()
         self.indent = ""
         if isinstance(owner, Table):
             rows = {0: "new.", OLD: "old."} if is_of_trigger else {0: ""}
-            self.names = {
-                first + column.id: row + quote_ident(column.name)
-                for first, row in rows.items()
-                for column in owner.columns
-            }
+            self.names = {first + one.id: (row, one.name) for first, row in rows.items() for one in owner.columns}
             self.of_domains = {first + column.id for first in rows for column in owner.columns if column.domain}
 
     def whole(self, expression: plan.Expression) -> str:
@@ -180,7 +176,8 @@ class _Writer:
     def text(self, expression: plan.Expression) -> _Text:
         match expression:
             case plan.Column() if expression.id in self.names:
-                return self.names[expression.id], _ATOM
+                word, name = self.names[expression.id]
+                return word + (name and quote_ident(name)), _ATOM
             case plan.Literal():
                 return self.literal(expression), _ATOM
             case plan.Cast(argument=plan.Literal() as literal, is_explicit=True) if (

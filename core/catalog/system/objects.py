@@ -87,7 +87,8 @@ class Directory:
             for member, ids in ((old, left), (new, come)):
                 for key in member.kept[keys_of] if member else ():
                     ids[key].add(number)
-        now = {key: index.get(key, frozenset()) - left[key] | come[key] for key in {*left, *come}}
+        now = {key: index[key] - ids for key, ids in left.items()}
+        now |= {key: now.get(key, index.get(key, frozenset())) | ids for key, ids in come.items()}
         index = index.changed([key for key in now if key in index], [pair for pair in now.items() if pair[1]])
         self._indexes[keys_of] = self._members, index
         return index

@@ -15,6 +15,7 @@ gets the rows of these objects alone: `context.selected` has no others.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from itertools import compress, count
 from operator import attrgetter, itemgetter
 from typing import Any
 
@@ -164,7 +165,7 @@ class VirtualTable(Struct, frozen=True):
         picked = map(_picker(positions), rows)
         if not has_functions:
             return list(picked)
-        return [tuple([value() if callable(value) else value for value in row]) for row in picked]
+        return [_computed(row) if any(map(callable, row)) else row for row in picked]
 
 
 def changes_of(catalog: Catalog) -> int:
@@ -178,11 +179,15 @@ def _picker(positions: Sequence[int]) -> Callable[[Values], Values]:
     return itemgetter(slice(positions[0], positions[0] + 1 or None) if positions else slice(0))
 
 
+def _computed(row: Values) -> Values:
+    return tuple([value() if callable(value) else value for value in row])
+
+
 def _without_functions(rows: list[Values]) -> tuple[list[Values], frozenset[int]]:
     """(the rows, the positions that cannot be read from them). The functions would keep their catalog in memory."""
-    computed = {position for row in rows for position, value in enumerate(row) if callable(value)}
+    computed = {position for row in rows for position in compress(count(), map(callable, row))}
     if computed:
-        rows = [tuple([None if callable(value) else value for value in row]) for row in rows]
+        rows = [tuple(map(dict.fromkeys(computed).get, count(), row)) for row in rows]
     return rows, frozenset({*computed, CTID, XMIN})
 
 

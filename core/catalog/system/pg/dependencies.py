@@ -129,7 +129,8 @@ def _needed_by(directory: Directory, item: CatalogObject) -> Iterator[Address]:
 def _of_relation(directory: Directory, item: Table | View) -> Iterator[Dependency]:
     if isinstance(item, Table):
         for column in item.columns:
-            used = used_by(directory, column.type if column.domain is None else ())
+            is_plain = column.domain is not None or uses.uses_nothing(column.type)
+            used = set() if is_plain else used_by(directory, column.type)
             declared = declared_oid(column.type, column.domain)
             if column.element_domain is not None:
                 declared = oid(column.element_domain, oids.ARRAY)

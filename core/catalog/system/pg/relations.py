@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import cache, lru_cache, partial
 from itertools import repeat
 
@@ -209,7 +209,7 @@ def _attributes(context: VirtualContext) -> Iterator[Row]:
                     "attnum": number,
                     **inherited,
                     **_column(context, number, column),
-                    "attacl": partial(acl_of, context.catalog, item, number),
+                    "attacl": _column_acl(context.catalog, item, number),
                 }
             for entry in context.directory.indexes_of(item):
                 yield from _fields(entry.oid, _index_fields(context.catalog, item, entry.index))
@@ -217,11 +217,16 @@ def _attributes(context: VirtualContext) -> Iterator[Row]:
             columns = zip(item.column_names, item.declared_types, strict=True)
             for number, row in enumerate(_fields(oid(item.id), columns)):
                 row["atthasdef"] = number + 1 in dict(item.defaults)
-                yield row | {"attacl": partial(acl_of, context.catalog, item, number + 1)}
+                yield row | {"attacl": _column_acl(context.catalog, item, number + 1)}
         elif isinstance(item, Composite):
             yield from _fields_of_type(context.catalog, item)
         elif isinstance(item, Sequence):
             yield from (row | {"attnotnull": True} for row in _fields(oid(item.id), iter(_OF_SEQUENCES)))
+
+
+def _column_acl(catalog: Catalog, item: Table | View, number: int) -> Callable[[], list[str] | None] | None:
+    """A function only where there are grants, so that the rows of most relations are kept whole."""
+    return None if catalog.relation(item.id).grants is None else partial(acl_of, catalog, item, number)
 
 
 def has_attribute(directory: Directory, number: int, name: str) -> bool:
