@@ -182,7 +182,7 @@ class IntervalAverage(_IntervalSum):
 
 def interval_average(months: int | Decimal, days: int | Decimal, microseconds: int | Decimal, count: int) -> Interval:
     """The average of intervals whose parts have these sums."""
-    from phantomdb.core.functions.datetimes.arithmetic import divide
+    from phantomdb.core._ext.kernels.dates import divide
 
     return divide(Interval(int(months), int(days), int(microseconds)), count)
 

@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import cache, lru_cache, partial
 from typing import Any, TypeVar
 
-from phantomdb.core._ext.kernels.collections import quantified
-from phantomdb.core._ext.rows.row_expressions import same
+from phantomdb.core._ext.kernels import collections as kernels
+from phantomdb.core._ext.kernels.texts import join_items, split
 from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
 from phantomdb.core.functions import long_arrays
 from phantomdb.core.functions.duckdb_sql import SHORT_TEXT, once, text_of
@@ -24,8 +24,7 @@ from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, resol
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Kind, Type, array
 from phantomdb.core.values.casts import output_writer
 from phantomdb.core.values.coercion import unlimited
-from phantomdb.core.values.lengths import joined
-from phantomdb.core.values.ordering import sort_key
+from phantomdb.core.values.ordering import Key, sort_key
 
 T = TypeVar("T")
 
@@ -70,9 +69,14 @@ def _is_nested(type_: Type) -> bool:
     return type_.element is not None and type_.element.kind is Kind.ARRAY
 
 
-def _length(types: Sequence[Type], items: list[object], dimension: int) -> int | None:
-    sizes = lengths(items, types[0])
-    return sizes[dimension - 1] if 1 <= dimension <= len(sizes) else None
+def _length(types: Sequence[Type]) -> Callable[[list[object], int], int | None]:
+    def of_nested(items: list[object], dimension: int) -> int | None:
+        sizes = lengths(items, types[0])
+        return sizes[dimension - 1] if 1 <= dimension <= len(sizes) else None
+
+    return (
+        of_nested if _is_nested(types[0]) else lambda items, dimension: len(items) if items and dimension == 1 else None
+    )
 
 
 def _length_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
@@ -82,7 +86,7 @@ def _length_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) 
 
 
 def _lower(types: Sequence[Type], items: list[object], dimension: int) -> int | None:
-    return None if _length(types, items, dimension) is None else 1
+    return None if _length(types)(items, dimension) is None else 1
 
 
 def _dimensions(types: Sequence[Type], items: list[object]) -> str | None:
@@ -93,8 +97,8 @@ def _dimension_count(types: Sequence[Type], items: list[object]) -> int | None:
     return len(lengths(items, types[0])) or None
 
 
-def _item_count(types: Sequence[Type], items: list[object]) -> int:
-    return sum(1 for _ in flat(items, types[0])) if _is_nested(types[0]) else len(items)
+def _item_count(types: Sequence[Type]) -> Callable[[list[object]], int]:
+    return (lambda items: sum(1 for _ in flat(items, types[0]))) if _is_nested(types[0]) else len
 
 
 def _count_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
@@ -108,11 +112,17 @@ scalar(
     _length,
     _length_sql,
     "the length of a dimension",
-    takes_types=True,
+    is_made_for_types=True,
     is_linear=True,
 )
 scalar(
-    "array_upper", (Like.ARRAY, INT), INT, _length, _length_sql, "the last subscript of a dimension", takes_types=True
+    "array_upper",
+    (Like.ARRAY, INT),
+    INT,
+    _length,
+    _length_sql,
+    "the last subscript of a dimension",
+    is_made_for_types=True,
 )
 scalar(
     "array_lower",
@@ -132,7 +142,7 @@ scalar(
     _item_count,
     _count_sql,
     "the number of elements",
-    takes_types=True,
+    is_made_for_types=True,
     is_linear=True,
 )
 
@@ -140,10 +150,13 @@ scalar(
 # ---- made and joined
 
 
-def _construct(types: Sequence[Type], *items: Any) -> list[object]:
-    if types and types[0].kind is Kind.ARRAY and len({tuple(lengths(item or [], types[0])) for item in items}) > 1:
-        raise ArraySubscriptError("multidimensional arrays must have array expressions with matching dimensions")
-    return [] if types and types[0].kind is Kind.ARRAY and not any(items) else list(items)
+def _construct(types: Sequence[Type]) -> Callable[..., list[object]]:
+    def of_arrays(*items: list[object] | None) -> list[object]:
+        if len({tuple(lengths(item or [], types[0])) for item in items}) > 1:
+            raise ArraySubscriptError("multidimensional arrays must have array expressions with matching dimensions")
+        return list(items) if any(items) else []
+
+    return of_arrays if types and types[0].kind is Kind.ARRAY else lambda *items: [*items]
 
 
 def _rectangular(types: Sequence[Type], items: list[list[object] | None]) -> list[list[object] | None]:
@@ -157,7 +170,7 @@ scalar(
     "without empty dimensions",
     (Like.ARRAY,),
     Like.ARRAY,
-    lambda types, items: items if _item_count(types, items) else [],
+    lambda types, items: items if _item_count(types)(items) else [],
     None,
     "the array, or one without dimensions if it has no elements",
     takes_types=True,
@@ -176,27 +189,27 @@ scalar(
 )
 
 
-def _append(types: Sequence[Type], items: list[object] | None, item: object) -> list[object]:
-    return _with_item(types[0], items, item, at_end=True)
+def _append(types: Sequence[Type]) -> Callable[[list[object] | None, object], list[object] | None]:
+    concatenate = _concatenate(types)
+    return lambda items, item: concatenate(items, [item])
 
 
-def _prepend(types: Sequence[Type], item: object, items: list[object] | None) -> list[object]:
-    return _with_item(types[1], items, item, at_end=False)
+def _prepend(types: Sequence[Type]) -> Callable[[object, list[object] | None], list[object] | None]:
+    concatenate = _concatenate(types[::-1])
+    return lambda item, items: concatenate([item], items)
 
 
-def _with_item(type_: Type, items: list[Any] | None, item: Any, *, at_end: bool) -> list[object]:
-    assert type_.element is not None
-    if items and _is_nested(type_) and lengths(items[0] or [], type_.element) != lengths(item or [], type_.element):
-        raise ArraySubscriptError("cannot concatenate incompatible arrays")
-    return [*(items or []), item] if at_end else [item, *(items or [])]
+def _concatenate(types: Sequence[Type]) -> Callable[[list[Any] | None, list[Any] | None], list[Any] | None]:
+    inner = types[0].element if _is_nested(types[0]) else None
 
+    def concatenate(a: list[Any] | None, b: list[Any] | None) -> list[Any] | None:
+        if a is None or b is None:
+            return b if a is None else a
+        if inner is not None and a and b and lengths(a[0] or [], inner) != lengths(b[0] or [], inner):
+            raise ArraySubscriptError("cannot concatenate incompatible arrays")
+        return a + b
 
-def _concatenate(types: Sequence[Type], a: list[T] | None, b: list[T] | None) -> list[T] | None:
-    if a is None or b is None:
-        return b if a is None else a
-    if a and b and lengths(a, types[0])[1:] != lengths(b, types[1])[1:]:
-        raise ArraySubscriptError("cannot concatenate incompatible arrays")
-    return a + b
+    return concatenate
 
 
 def _flat_sql(text: str) -> DuckDBSql:
@@ -245,7 +258,7 @@ def _fill(
     if sizes is None or (len(types) > 2 and lower_bounds is None):
         raise NullValueNotAllowed("dimension array or low bound array cannot be null")
     items = _filled(value, sizes, lower_bounds)
-    if types[0].element is not None and len(items) * _item_count(types, value or []) > MAX_ITEMS:
+    if types[0].element is not None and len(items) * _item_count(types)(value or []) > MAX_ITEMS:
         raise ArraySubscriptError(f"array size exceeds the maximum allowed ({MAX_ITEMS})")
     return [] if value == [] and types[0].element is not None else items
 
@@ -258,7 +271,7 @@ scalar(
     _construct_sql,
     "ARRAY[...]",
     is_strict=False,
-    takes_types=True,
+    is_made_for_types=True,
     is_variadic=True,
     operation=Operation.ARRAY,
     is_internal=True,
@@ -275,7 +288,7 @@ for _name in ("array_cat", "||"):
         keeps_bounds=True,
         operation=Operation.APPEND,
         is_strict=False,
-        takes_types=True,
+        is_made_for_types=True,
     )
 for _name in ("array_append", "||"):
     scalar(
@@ -288,7 +301,7 @@ for _name in ("array_append", "||"):
         keeps_bounds=True,
         operation=Operation.APPEND,
         is_strict=False,
-        takes_types=True,
+        is_made_for_types=True,
     )
 for _name in ("array_prepend", "||"):
     scalar(
@@ -300,7 +313,7 @@ for _name in ("array_prepend", "||"):
         "the array with an element added at the start",
         keeps_bounds=True,
         is_strict=False,
-        takes_types=True,
+        is_made_for_types=True,
     )
 scalar(
     "array_fill",
@@ -340,23 +353,17 @@ def _element_type(types: Sequence[Type]) -> Type:
     return types[0].element
 
 
-def _slice(items: list[T] | None, has_bounds: int, low: int | None, high: int | None) -> list[T] | None:
-    """Slices one dimension of an array. `has_bounds`: 1 for the lower bound, 2 for the upper, 3 for both; a missing
-    bound is the array's own."""
-    if items is None or (has_bounds & 1 and low is None) or (has_bounds & 2 and high is None):
-        return None
-    first = max(low, 1) if has_bounds & 1 and low is not None else 1
-    last = high if has_bounds & 2 and high is not None else len(items)
-    return items[first - 1 : max(last, 0)]
+def _slice(items: list[T], low: int, high: int = MAX_ITEMS) -> list[T]:
+    return items[low - 1 if low > 0 else 0 : high] if high > 0 else []
 
 
-def _slices(items: list[Any] | None, bounds: list[int | None]) -> list[Any] | None:
+def _slices(items: list[Any] | None, bounds: list[Any]) -> list[Any] | None:
     """Slices several dimensions of an array. `bounds`: the lower and the upper bound of each dimension. The result is
     empty if any dimension's slice is."""
     if items is None or None in bounds:
         return None
     low, high, *rest = bounds
-    selected = _slice(items, 3, low, high) or []
+    selected = _slice(items, low, high)
     inner = [_slices(item, rest) for item in selected] if rest else selected
     return inner if not rest or any(inner) else []
 
@@ -396,7 +403,7 @@ scalar(
     "slice",
     (Like.ARRAY, INT, INT),
     Like.ARRAY,
-    lambda items, low, high: _slice(items, 3, low, high),
+    _slice,
     None,
     "array[m:n]",
     operation=Operation.SUBSCRIPT,
@@ -408,7 +415,7 @@ scalar(
     "slice from",
     (Like.ARRAY, INT),
     Like.ARRAY,
-    lambda items, low: _slice(items, 1, low, None),
+    _slice,
     None,
     "array[m:]",
     digits=Digits.OF_FIRST,
@@ -419,7 +426,7 @@ scalar(
     "slice to",
     (Like.ARRAY, INT),
     Like.ARRAY,
-    lambda items, high: _slice(items, 2, None, high),
+    lambda items, high: _slice(items, 1, high),
     None,
     "array[:n]",
     digits=Digits.OF_FIRST,
@@ -428,63 +435,43 @@ scalar(
 )
 
 
-def _equal_to(type_: Type, wanted: object) -> Callable[[object], bool]:
-    """A test for elements equal to `wanted`, where NULL equals NULL."""
-    if wanted is None:
-        return lambda item: item is None
-    key = sort_key(type_.for_equality)
-    wanted_key = key(wanted)
-    return lambda item: item is not None and bool(key(item) == wanted_key)
+def _by_equality(function: Callable[..., object], refusal: str, types: Sequence[Type]) -> Callable[..., object]:
+    """Makes a function that seeks an element, and gets the key of elements first."""
+
+    def refuse(*_arguments: object) -> object:
+        raise FeatureNotSupported(refusal)
+
+    return refuse if _is_nested(types[0]) else partial(function, sort_key(_element_type(types).for_equality))
 
 
-def _refuse_dimensions(type_: Type, doing: str) -> Type:
-    assert type_.element is not None
-    if _is_nested(type_):
-        raise FeatureNotSupported(f"{doing} multidimensional arrays is not supported")
-    return type_.element
+def _positions(key: Key, items: list[object] | None, wanted: object) -> list[int] | None:
+    if items is None:
+        return None
+    positions = long_arrays.positions_of(items, wanted, key)
+    return kernels.positions(key, items, wanted) if positions is None else list(positions)
 
 
-def _position(types: Sequence[Type], items: list[object] | None, wanted: object, start: int | None = 1) -> int | None:
-    element = _refuse_dimensions(types[0], "searching for elements in")
+def _position(key: Key, items: list[object] | None, wanted: object, start: int | None = 1) -> int | None:
     if items is None:
         return None
     if start is None:
         raise NullValueNotAllowed("initial position must not be null")
-    first = max(start, 1)
-    if (positions := long_arrays.positions_of(items, wanted, key := sort_key(element.for_equality))) is not None:
-        return next(iter(positions[bisect_left(positions, first) :]), None)
-    if key is same and first == 1:
-        return items.index(wanted) + 1 if wanted in items else None
-    is_wanted = _equal_to(element, wanted)
-    return next((index for index, item in enumerate(items[first - 1 :], first) if is_wanted(item)), None)
+    if (positions := long_arrays.positions_of(items, wanted, key)) is None:
+        positions = kernels.positions(key, items, wanted)
+    at = bisect_left(positions, start)
+    return positions[at] if at < len(positions) else None
 
 
-def _positions(types: Sequence[Type], items: list[object] | None, wanted: object) -> list[int] | None:
-    element = _refuse_dimensions(types[0], "searching for elements in")
+def _replace(key: Key, items: list[T] | None, old: T, new: T) -> list[T] | None:
     if items is None:
         return None
-    if (positions := long_arrays.positions_of(items, wanted, sort_key(element.for_equality))) is not None:
-        return list(positions)
-    is_wanted = _equal_to(element, wanted)
-    return [index for index, item in enumerate(items, 1) if is_wanted(item)]
+    changed = items.copy()
+    for position in kernels.positions(key, items, old):
+        changed[position - 1] = new
+    return changed
 
 
-def _remove(types: Sequence[Type], items: list[T] | None, unwanted: T) -> list[T] | None:
-    element = _refuse_dimensions(types[0], "removing elements from")
-    if items is None:
-        return None
-    is_unwanted = _equal_to(element, unwanted)
-    return [item for item in items if not is_unwanted(item)]
-
-
-def _replace(types: Sequence[Type], items: list[T] | None, old: T, new: T) -> list[T] | None:
-    if items is None:
-        return None
-    element = types[0].element
-    if element is None or element.kind is Kind.ARRAY:
-        raise FeatureNotSupported("array_replace works on arrays of one dimension only")
-    is_old = _equal_to(element, old)
-    return [new if is_old(item) else item for item in items]
+_NO_SEARCH = "searching for elements in multidimensional arrays is not supported"
 
 
 def _trim(items: list[T], count: int) -> list[T]:
@@ -497,44 +484,44 @@ scalar(
     "array_position",
     (Like.ARRAY, Like.ELEMENT, INT),
     INT,
-    _position,
+    partial(_by_equality, _position, _NO_SEARCH),
     None,
     "the first position of an element",
     optional=1,
     is_strict=False,
-    takes_types=True,
+    is_made_for_types=True,
 )
 scalar(
     "array_positions",
     (Like.ARRAY, Like.ELEMENT),
     array(INT),
-    _positions,
+    partial(_by_equality, _positions, _NO_SEARCH),
     None,
     "all positions of an element",
     is_strict=False,
-    takes_types=True,
+    is_made_for_types=True,
 )
 scalar(
     "array_remove",
     (Like.ARRAY, Like.ELEMENT),
     Like.ARRAY,
-    _remove,
+    partial(_by_equality, kernels.without, "removing elements from multidimensional arrays is not supported"),
     _plain_sql("list_filter({0}, lambda kept: kept IS DISTINCT FROM {1})"),
     "the array without elements equal to one",
     keeps_bounds=True,
     is_strict=False,
-    takes_types=True,
+    is_made_for_types=True,
 )
 scalar(
     "array_replace",
     (Like.ARRAY, Like.ELEMENT, Like.ELEMENT),
     Like.ARRAY,
-    _replace,
+    partial(_by_equality, _replace, "array_replace works on arrays of one dimension only"),
     None,
     "the array with all elements equal to one replaced",
     keeps_bounds=True,
     is_strict=False,
-    takes_types=True,
+    is_made_for_types=True,
 )
 scalar(
     "trim_array",
@@ -551,15 +538,15 @@ scalar(
 
 
 def _of_elements(test: Callable[..., bool], types: Sequence[Type]) -> Callable[[list[object], list[object]], bool]:
-    """Makes the function of two arrays that calls `test` with the elements of both, and their sort key."""
-    key = sort_key(base_type(types[0]).for_equality)
+    """Makes the function of two arrays that calls `test` with the elements of both."""
+    test = partial(test, long_arrays.indexed, sort_key(base_type(types[0]).for_equality), False)
     if _is_nested(types[0]) or _is_nested(types[1]):
-        return lambda a, b: test(list(flat(a, types[0])), list(flat(b, types[1])), key)
-    return partial(test, key=key)
+        return lambda a, b: test(list(flat(a, types[0])), list(flat(b, types[1])))
+    return test
 
 
 def _contained(types: Sequence[Type]) -> Callable[[list[object], list[object]], bool]:
-    contains = _of_elements(long_arrays.has_all, (types[1], types[0]))
+    contains = _of_elements(kernels.has_all, (types[1], types[0]))
     return lambda part, items: contains(items, part)
 
 
@@ -567,7 +554,7 @@ scalar(
     "@>",
     (Like.ARRAY, Like.ARRAY),
     BOOL,
-    partial(_of_elements, long_arrays.has_all),
+    partial(_of_elements, kernels.has_all),
     _plain_sql(_HAS_ALL),
     "whether the first array has all elements of the second",
     is_made_for_types=True,
@@ -589,7 +576,7 @@ scalar(
     "&&",
     (Like.ARRAY, Like.ARRAY),
     BOOL,
-    partial(_of_elements, long_arrays.has_any),
+    partial(_of_elements, kernels.has_any),
     _plain_sql("list_has_any({0}, {1})"),
     "whether the arrays have an element in common",
     is_made_for_types=True,
@@ -609,7 +596,7 @@ def _quantified(
     def comparison() -> Callable[[object, object], object]:
         return resolve(operator, (types[0], base_type(types[1]))).overload.python
 
-    test = partial(quantified, comparison, is_any)
+    test = partial(kernels.quantified, comparison, is_any)
     return (lambda value, items: test(value, items and flat(items, types[1]))) if _is_nested(types[1]) else test
 
 
@@ -708,15 +695,9 @@ scalar(
 # ---- and text
 
 
-def _to_text(
-    types: Sequence[Type], items: list[object] | None, separator: str | None, null_text: str | None = None
-) -> str | None:
-    if items is None or separator is None:
-        return None
-    write = output_writer(base_type(types[0]))
-    if null_text is None:
-        return joined((write(item) for item in flat(items, types[0]) if item is not None), separator)
-    return joined((null_text if item is None else write(item) for item in flat(items, types[0])), separator)
+def _to_text(types: Sequence[Type]) -> Callable[..., str | None]:
+    join = partial(join_items, output_writer(base_type(types[0])))
+    return (lambda items, *others: join(items and flat(items, types[0]), *others)) if _is_nested(types[0]) else join
 
 
 def _to_text_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
@@ -726,16 +707,6 @@ def _to_text_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type)
         return None
     template = "CASE WHEN {0} IS NOT NULL THEN coalesce(list_aggregate({0}, 'string_agg', {1}), '') END"
     return once(arguments[:1], lambda names: template.format(*names, arguments[1]))
-
-
-def split(text: str | None, separator: str | None, null_text: str | None = None) -> list[str | None] | None:
-    """The pieces of `text`. A separator that is NULL splits it into characters, an empty one not at all."""
-    if text is None:
-        return None
-    if not text:
-        return []
-    pieces = list(text) if separator is None else text.split(separator) if separator else [text]
-    return [None if piece == null_text else piece for piece in pieces]
 
 
 def _split_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
@@ -755,7 +726,7 @@ scalar(
     "the elements joined by a separator",
     optional=1,
     is_strict=False,
-    takes_types=True,
+    is_made_for_types=True,
     is_stable_in_postgresql=True,
     writes_arguments=True,
 )

@@ -12,12 +12,13 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any, NamedTuple
 
+from phantomdb.core._ext.rows.row_expressions import interval_key
 from phantomdb.core.errors.statements import InvalidPrecedingOrFollowingSize, NullValueNotAllowed
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.values import DOUBLE, INTERVAL, NUMERIC, Interval, Kind, Type
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.numbers import EXACT
-from phantomdb.core.values.ordering import Key, interval_key, sort_key
+from phantomdb.core.values.ordering import Key, sort_key
 
 
 class Shift(NamedTuple):

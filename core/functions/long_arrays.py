@@ -10,13 +10,12 @@ from collections.abc import Callable, Collection, Sequence
 from threading import local
 from typing import Any, TypeVar
 
-from phantomdb.core._ext.rows.row_expressions import same
+from phantomdb.core._ext.kernels.collections import LONG_ARRAY
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values.ordering import Key
 
 T = TypeVar("T")
 
-LONG_ARRAY = 20  # arrays of this length or more get an index
 _CACHED_MAX = 4  # arrays per thread
 
 
@@ -58,33 +57,10 @@ def _positions(items: Sequence[object], key: Key) -> dict[object, list[int]] | N
     return positions
 
 
-def elements(items: Sequence[object], key: Key) -> Collection[object]:
-    """The sort keys of the elements, for `in`; a set if the array is long."""
-    if len(items) < LONG_ARRAY:
-        return items if key is same else [None if item is None else key(item) for item in items]
+def indexed(items: Sequence[object], key: Key) -> Collection[object]:
+    """The sort keys of the elements of a long array, for `in`."""
     keys: Collection[object] = _cached(items, key, _elements)
     return _store(items, key, _elements, _elements(items, key)) if keys is _ABSENT else keys
-
-
-def has_all(items: Sequence[object], wanted: Sequence[object], key: Key, *, is_null_equal: bool = False) -> bool:
-    sought = elements(wanted, key)
-    if None in sought and not is_null_equal:
-        return False
-    there = elements(items, key)
-    if isinstance(sought, frozenset) and len(sought) > len(there):
-        return False
-    if isinstance(there, list) and len(there) >= LONG_ARRAY:
-        return all(item in there for item in sought)  # unlike map(), this can be interrupted
-    return all(map(there.__contains__, sought))
-
-
-def has_any(items: Sequence[object], wanted: Sequence[object], key: Key, *, is_null_equal: bool = False) -> bool:
-    some, others = (items, wanted) if len(items) <= len(wanted) else (wanted, items)
-    there = elements(others, key)
-    for item in elements(some, key):  # noqa: SIM110 (a generator takes twice as long)
-        if item in there and (is_null_equal or item is not None):
-            return True
-    return False
 
 
 def positions_of(items: Sequence[object], wanted: object, key: Key) -> Sequence[int] | None:

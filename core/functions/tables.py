@@ -14,8 +14,10 @@ from typing import Any, TypeVar
 
 from phantomdb.core import context
 from phantomdb.core._ext.kernels import dates
+from phantomdb.core._ext.kernels.texts import split
+from phantomdb.core._ext.rows.row_expressions import interval_key
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
-from phantomdb.core.functions.arrays import TEXTS, base_type, flat, lengths, split
+from phantomdb.core.functions.arrays import TEXTS, base_type, flat, lengths
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import (
     DuckDBSql,
@@ -31,7 +33,6 @@ from phantomdb.core.functions.text.patterns import split_by
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, BOOL, INT, INTERVAL, NUMERIC, TEXT, TIMESTAMP, TIMESTAMPTZ, Interval, Type
 from phantomdb.core.values.numbers import EXACT
-from phantomdb.core.values.ordering import interval_key
 
 Step = TypeVar("Step", Decimal, datetime)
 
@@ -240,7 +241,7 @@ def _matches(text: str, pattern: str, flags: str = "") -> Iterable[list[str | No
 def _split_rows(text: str, pattern: str, flags: str = "") -> Iterable[str]:
     if "g" in flags:
         raise InvalidParameterValue('regexp_split_to_table() does not support the "global" option')
-    return split_by(text, pattern, flags)
+    return split_by(text, regular_expression(pattern, flags))
 
 
 def _string_rows(text: str | None, separator: str | None, null_text: str | None = None) -> Iterable[str | None]:

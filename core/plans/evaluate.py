@@ -18,7 +18,13 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from phantomdb.core._ext.kernels.numerics import NumericCall, NumericComparison, NumericKernel, unboxed
+from phantomdb.core._ext.kernels.numerics import (
+    NumericCall,
+    NumericComparison,
+    NumericKernel,
+    NumericSource,
+    unboxed,
+)
 from phantomdb.core._ext.rows.row_expressions import (
     Arithmetic,
     BetweenTest,
@@ -40,6 +46,8 @@ from phantomdb.core._ext.rows.row_expressions import (
     RowExpression,
     RowFunction,
     SetMembership,
+    Staged,
+    StagedCall,
     Strict,
     SubqueryValue,
     float_key,
@@ -110,6 +118,15 @@ def as_stored(expression: RowExpression) -> RowExpression:
     if isinstance(expression, CaseValue | Coalesce):
         return expression.with_values(as_stored)
     return unboxed(expression.source if isinstance(expression, DecodedValue) else expression)
+
+
+def _applied(function: Callable[..., object], arguments: Sequence[RowExpression], is_strict: bool) -> RowExpression:
+    """A call, through which numerics pass without becoming Decimals."""
+    if isinstance(function, NumericKernel):
+        return NumericCall(function, *map(as_stored, arguments))
+    if isinstance(function, NumericSource):
+        return NumericCall(function.kernel, FunctionValue(function.function, arguments, is_strict))
+    return FunctionValue(function, arguments, is_strict)
 
 
 def _part(call: Call, document: RowExpression, step: RowExpression) -> RowExpression:
@@ -265,7 +282,7 @@ class _Compiler:
                 return _part(call, arguments[0].source, arguments[1])
             arguments = [self.members(overload.members, *arguments), *arguments[1:]]
         python = partial(_in_thread, overload.python) if _has_lasting_effect(overload) else overload.python
-        compiled: RowExpression = FunctionValue(python, arguments, overload.is_strict)
+        compiled = _applied(python, arguments, overload.is_strict)
         is_plain_number = result.kind is Kind.INT or (result.kind is Kind.FLOAT and result.bits == 64)
         if (
             overload.operation in ARITHMETIC
@@ -274,8 +291,9 @@ class _Compiler:
         ):
             left, right = arguments
             compiled = Arithmetic(overload.operation.value, overload.python, left, right, result.bits)
-        elif isinstance(python, NumericKernel):
-            compiled = NumericCall(python, *map(as_stored, arguments))
+        elif isinstance(python, Staged) and not _is_fixed(arguments[0]) and all(map(_is_fixed, arguments[1:])):
+            others = FunctionValue(python.read, arguments[1:], True)  # no plan keeps it: a pattern may take megabytes
+            compiled = StagedCall(python, arguments[0], ParameterResult(self.context, others))
         elif overload.operation is Operation.TRANSACTION_TIME and not arguments:
             from phantomdb.core._ext.rows.row_times import TransactionTime
 
@@ -354,9 +372,7 @@ class _Compiler:
         function = caster(cast.argument.type, cast.type, cast.is_explicit)
         if keeps_values(function):
             return argument
-        compiled: RowExpression = FunctionValue(function, [argument], True)
-        if isinstance(function, Strict) and isinstance(function.function, NumericKernel):
-            compiled = NumericCall(function.function, as_stored(argument))
+        compiled = _applied(function.function if isinstance(function, Strict) else function, [argument], True)
         if is_immutable_cast(cast.argument.type, cast.type):
             return self.computed_once(compiled, [argument])
         if self.only_reads and (cast.type.names_object or cast.argument.type.names_object):  # it searches the catalog

@@ -56,6 +56,8 @@ class Bytea(Primitive):
 
     def parse(self, text: str) -> bytes:
         """Text after \\x is hexadecimal; any other has the escapes \\\\ and \\ooo."""
+        if "\\" not in text:
+            return text.encode()
         if text.startswith("\\x"):
             digits = "".join(text[2:].split())
             wrong = re.search(r"[^0-9a-fA-F]", digits)
@@ -99,8 +101,7 @@ class Uuid(Primitive):
             raise InvalidTextRepresentation(f'invalid input syntax for type uuid: "{text}"')
         return value
 
-    def format(self, value: UUID) -> str:
-        return write_uuid(value)
+    format = staticmethod(write_uuid)
 
     def send(self, value: UUID, encoding: str) -> bytes:
         return value.bytes

@@ -12,7 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.kernels.dates import write_timestamptz
-from phantomdb.core._ext.values.timestamps import moved, write_date, write_timestamp
+from phantomdb.core._ext.values.timestamps import moved, write_date, write_time, write_timestamp
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.types import Primitive, Type
 from phantomdb.core.types.registry import register
@@ -98,8 +98,7 @@ class Time(_WithSeconds):
     def parse(self, text: str) -> datetime.time:
         return datetimes.read_time(text)
 
-    def format(self, value: datetime.time) -> str:
-        return datetimes.write_time(value)
+    format = staticmethod(write_time)
 
     def send(self, value: datetime.time, encoding: str) -> bytes:
         return _INT64.pack(datetimes.clock_of(value))

@@ -29,8 +29,7 @@ class JsonAsJsonb(Primitive):
     def parse(self, text: str) -> object:
         return read_json(text)
 
-    def format(self, value: object) -> str:
-        return write_json(value)
+    format = staticmethod(write_json)
 
 
 @register

@@ -15,11 +15,11 @@ from functools import lru_cache
 from itertools import repeat
 from typing import Any
 
+from phantomdb.core._ext.rows.row_expressions import interval_key
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.order_bytes import order_bytes
-from phantomdb.core.values.ordering import interval_key
 
 Key = Callable[[Any], bytes]
 

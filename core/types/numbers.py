@@ -5,10 +5,17 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from phantomdb.core._ext.kernels.numerics import DIGITS_AFTER_POINT_MAX, fit_numeric, read_int, write_numeric
+from phantomdb.core._ext.kernels.numerics import (
+    DIGITS_AFTER_POINT_MAX,
+    NumericSource,
+    cast_to_numeric,
+    cast_to_text,
+    number_in_text,
+    read_int,
+)
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, NumericValueOutOfRange
 from phantomdb.core.types import TYPMOD_HEADER, Primitive, Type
 from phantomdb.core.types.registry import register
@@ -152,11 +159,13 @@ class Numeric(Primitive):
             return cls.name
         return str(decimal(*divmod(typmod - TYPMOD_HEADER, 1 << 16)))
 
-    def parse(self, text: str) -> Decimal:
-        return fit_numeric(numbers.read_numeric(text), self.type)
+    @cached_property
+    def parse(self) -> Callable[[str], Decimal]:  # type: ignore[override]
+        return NumericSource(number_in_text, cast_to_numeric(self.type))
 
-    def format(self, value: Decimal) -> str:
-        return write_numeric(value, self.type)
+    @cached_property
+    def format(self) -> Callable[[Decimal], str]:  # type: ignore[override]
+        return cast_to_text(self.type)
 
     def send(self, value: Decimal, encoding: str) -> bytes:
         return _numeric_bytes(self.format(value))

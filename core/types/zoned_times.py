@@ -10,7 +10,7 @@ from decimal import Decimal
 
 from phantomdb.core import context
 from phantomdb.core._ext.kernels.dates import UNITS, missing_unit
-from phantomdb.core._ext.values.timestamps import write_offset
+from phantomdb.core._ext.values.timestamps import write_offset, write_time
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.functions.registry import Volatility, scalar
@@ -119,7 +119,7 @@ def _of_timestamptz(timestamp: datetime.datetime, zone: datetime.tzinfo | None =
 def write_clock(clock: int, offset: int) -> str:
     """Writes a time with a zone. `clock` in microseconds since midnight, `offset` in seconds east of Greenwich."""
     is_end = clock == datetimes.MICROSECONDS_PER_DAY
-    return ("24:00:00" if is_end else datetimes.write_time(datetimes.time_of(clock))) + write_offset(offset)
+    return ("24:00:00" if is_end else write_time(datetimes.time_of(clock))) + write_offset(offset)
 
 
 def split_clock(text: str) -> tuple[int, int]:

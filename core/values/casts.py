@@ -13,14 +13,21 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from functools import lru_cache
+from functools import lru_cache, partial
 from operator import call, methodcaller
 from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
 from phantomdb.core._ext.kernels.dates import in_utc, local_date, midnight, midnight_in_utc, to_local
-from phantomdb.core._ext.kernels.numerics import KERNELS, cast_to_integer, cast_to_numeric, fit_numeric, int_in_range
+from phantomdb.core._ext.kernels.numerics import (
+    KERNELS,
+    NumericSource,
+    cast_to_integer,
+    cast_to_numeric,
+    int_in_range,
+    number_in_float,
+)
 from phantomdb.core._ext.rows.row_expressions import Strict
 from phantomdb.core._ext.text.containers import write_record
 from phantomdb.core._ext.values.objects import unchanged
@@ -29,6 +36,8 @@ from phantomdb.core.errors.statements import (
     InvalidParameterValue,
 )
 from phantomdb.core.values import (
+    DOUBLE,
+    NUMERIC,
     TEXT,
     Composite,
     Interval,
@@ -238,7 +247,7 @@ def _to_numeric(source: Type, target: Type, _is_explicit: bool) -> Caster:
                 return KERNELS["numeric"]  # every value fits
             return cast_to_numeric(target)
         case Kind.FLOAT:
-            return lambda value: fit_numeric(numbers.numeric_from_float(value, source.bits), target)
+            return NumericSource(partial(number_in_float, source.bits), cast_to_numeric(target))
     return unchanged if target.precision is None else cast_to_numeric(target)
 
 
@@ -250,24 +259,20 @@ def _interval_to_time(value: Interval) -> datetime.time:
     return datetimes.time_of(value.microseconds % datetimes.MICROSECONDS_PER_DAY)
 
 
-_JSON_NAMES: dict[str, type] = {"object": dict, "array": list, "string": str}
-
-
 def _from_json(_source: Type, target: Type, is_explicit: bool) -> Caster:
-    def convert(value: Any) -> object:
-        if isinstance(value, bool):
-            kind = "boolean"
-        elif isinstance(value, int | float | Decimal):
-            kind = "numeric"
-        else:
-            kind = next((name for name, class_ in _JSON_NAMES.items() if isinstance(value, class_)), "null")
-        if kind == "boolean" and target.kind is Kind.BOOL:
-            return value
-        if kind == "numeric" and target.is_number:
-            if isinstance(value, int):
-                value = Decimal(value)
-            return cast(value, type_of(value), target, is_explicit)
-        raise InvalidParameterValue(f"cannot cast jsonb {kind} to type {target}")
+    from phantomdb.core._ext.kernels.documents import kind_of
+
+    wanted = "number" if target.is_number else "boolean"
+    of_float, of_others = (
+        caster(source, target, is_explicit) if target.is_number else unchanged for source in (DOUBLE, NUMERIC)
+    )
+
+    def convert(value: object) -> object:
+        if (kind := kind_of(value)) != wanted:
+            raise InvalidParameterValue(f"cannot cast jsonb {kind.replace('number', 'numeric')} to type {target}")
+        return (
+            of_float(value) if isinstance(value, float) else of_others(Decimal(value) if type(value) is int else value)
+        )
 
     return convert
 

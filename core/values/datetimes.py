@@ -475,8 +475,3 @@ def clock_of(time: datetime.time) -> int:
 
 
 # -------------------------------------------------------------------- as text
-
-
-def write_time(value: datetime.time) -> str:
-    text = value.isoformat()
-    return text[: len("12:00:00.000001")].rstrip("0") if value.microsecond else text[: len("12:00:00")]

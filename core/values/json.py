@@ -13,6 +13,7 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
+from phantomdb.core._ext.kernels.numerics import cast_to_text
 from phantomdb.core._ext.text.json_parsing import is_usual, read_usual
 from phantomdb.core._ext.text.json_text import write
 from phantomdb.core._ext.values.document import encode, to_json_text
@@ -23,10 +24,11 @@ from phantomdb.core.errors.statements import (
     StatementTooComplex,
     UntranslatableCharacter,
 )
-from phantomdb.core.values import JSON_NULL, Interval, JsonNull, is_uuid
+from phantomdb.core.values import JSON_NULL, NUMERIC, Interval, JsonNull, is_uuid
 from phantomdb.core.values.numbers import EXACT, read_digits, write_float
 
 _ENCODE = json.JSONEncoder(ensure_ascii=False).encode
+_write_numeric: Callable[[Decimal], str] = cast_to_text(NUMERIC)
 _LONGEST_INT = 131_072
 _SHORT_NUMBER = 4000  # characters; Python reads whole numbers of up to 4300 digits
 
@@ -121,7 +123,7 @@ def written(value: object, other: Callable[[Any], str], *, sorts_keys: bool) -> 
 def scalar_text(value: object) -> str:
     """The JSON text of a value that is no container."""
     if isinstance(value, Decimal):
-        return f"{value:f}" if value.is_finite() else f'"{value}"'
+        return _write_numeric(value) if value.is_finite() else f'"{value}"'
     if isinstance(value, float):  # JSON has no NaN; as to_jsonb does
         return f"{Decimal(repr(value)):f}" if math.isfinite(value) else f'"{write_float(value)}"'
     if isinstance(value, JsonNull):

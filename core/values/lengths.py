@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from phantomdb.core.errors.statements import ProgramLimitExceeded
 
 LENGTH_MAX = 0x3FFFFFFF  # bytes; PostgreSQL's limit
@@ -14,12 +12,3 @@ def limited(length: int) -> int:
     if length > LENGTH_MAX:
         raise ProgramLimitExceeded("requested length too large")
     return length
-
-
-def joined(texts: Iterable[str], separator: str = "") -> str:
-    """str.join(), within the limit."""
-    pieces, length = [], -len(separator)
-    for text in texts:
-        pieces.append(text)
-        length = limited(length + len(separator) + len(text))
-    return separator.join(pieces)

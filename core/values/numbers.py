@@ -10,13 +10,16 @@ from __future__ import annotations
 import math
 import re
 import struct
+from collections.abc import Callable
 from decimal import ROUND_HALF_UP, Context, Decimal, DivisionByZero, InvalidOperation, Overflow
 
 from phantomdb.core._ext.kernels.numerics import (
     DIGITS_AFTER_POINT_MAX,
     DIGITS_BEFORE_POINT_MAX,
+    KERNELS,
+    NumericSource,
     int_in_range,
-    numeric_in_range,
+    number_in_text,
 )
 from phantomdb.core.errors.statements import InvalidTextRepresentation, NumericValueOutOfRange
 from phantomdb.core.support.pattern import pattern
@@ -76,9 +79,9 @@ def capped_int(text: str) -> int:
 
 
 def read_float(text: str, bits: int) -> float:
-    if _SPECIAL_TEXT.fullmatch(text):
-        return float(text)
     if not _NUMBER_TEXT.fullmatch(text):
+        if _SPECIAL_TEXT.fullmatch(text):
+            return float(text)
         raise InvalidTextRepresentation(f'invalid input syntax for type {Type(Kind.FLOAT, bits)}: "{text}"')
     value = float(text)
     if bits == 32:
@@ -100,28 +103,7 @@ def read_digits(text: str) -> Decimal:
     return value
 
 
-def read_numeric(text: str) -> Decimal:
-    if not _NUMBER_TEXT.fullmatch(text):
-        if _SPECIAL_TEXT.fullmatch(text):
-            return Decimal(text.strip())
-        raise InvalidTextRepresentation(f'invalid input syntax for type numeric: "{text}"')
-    if len(text) < DIGITS_AFTER_POINT_MAX and "e" not in text and "E" not in text:
-        return numeric_in_range(Decimal(text))
-    value = read_digits(text.strip())
-    exponent = value.as_tuple().exponent
-    if value and value.adjusted() >= DIGITS_BEFORE_POINT_MAX:
-        raise NumericValueOutOfRange("value overflows numeric format")
-    assert isinstance(exponent, int)
-    if exponent < -DIGITS_AFTER_POINT_MAX:
-        value = EXACT.quantize(value, Decimal((0, (1,), -DIGITS_AFTER_POINT_MAX)))
-    elif exponent > 0:
-        value = EXACT.quantize(value, Decimal(1)) if value else Decimal(0)
-    return numeric_in_range(value)
-
-
-def numeric_from_float(value: float, bits: int) -> Decimal:
-    """Keeps the digits that a float certainly has: 15, or 6 for a real."""
-    return read_numeric(f"{value:.{6 if bits == 32 else 15}g}")
+read_numeric: Callable[[str], Decimal] = NumericSource(number_in_text, KERNELS["numeric"])
 
 
 def int_from_float(value: float, bits: int) -> int:

@@ -26,7 +26,7 @@ from functools import partial
 from operator import attrgetter
 from typing import Any
 
-from phantomdb.core._ext.rows.row_expressions import float_key, same
+from phantomdb.core._ext.rows.row_expressions import float_key, interval_key, same
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.values import Interval, JsonNull, Kind, Type, is_uuid
 from phantomdb.core.values.order_bytes import json_bytes
@@ -34,10 +34,6 @@ from phantomdb.core.values.order_bytes import json_bytes
 MICROSECONDS_PER_DAY = 86_400_000_000
 Key = Callable[[Any], Any]
 _NUMBER_OF_UUID: Key = attrgetter("int")  # a UUID is hashed and compared in Python
-
-
-def interval_key(value: Interval) -> int:
-    return (value.months * 30 + value.days) * MICROSECONDS_PER_DAY + value.microseconds
 
 
 def equal_intervals(value: Interval) -> tuple[Interval, Interval]:

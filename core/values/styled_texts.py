@@ -7,10 +7,10 @@ import math
 from typing import NamedTuple
 
 from phantomdb.core import context
-from phantomdb.core._ext.values.timestamps import is_infinite, write_offset
+from phantomdb.core._ext.values.timestamps import is_infinite, write_offset, write_time
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.values import Interval
-from phantomdb.core.values.datetimes import MONTHS, write_time
+from phantomdb.core.values.datetimes import MONTHS
 from phantomdb.core.values.numbers import write_float
 from phantomdb.core.values.styles import Styles
 

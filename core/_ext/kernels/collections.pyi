@@ -1,7 +1,7 @@
 """The functions of many values: greatest and least, the elements of arrays, and aggregates that count, pick or
 collect."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import AnyStr, Generic, TypeAlias, TypeVar
 
 from phantomdb.core.values.ordering import Key
@@ -16,6 +16,21 @@ def nullif(key: Key, value: _Value | None, other: _Value | None) -> _Value | Non
 def array_key(key: Key, items: Iterable[object]) -> list[tuple[object, ...]]:
     """The sort key of an array whose elements have `key`."""
 
+LONG_ARRAY: int  # arrays of this length or more get an index
+_Indexed: TypeAlias = Callable[[Sequence[object], Key], Collection[object]]
+
+def positions(key: Key, items: Iterable[object], wanted: object) -> list[int]:
+    """Those of the elements that equal `wanted`, from 1. NULL equals NULL."""
+
+def without(key: Key, items: Iterable[object] | None, unwanted: object) -> list[object] | None: ...
+def has_all(
+    indexed: _Indexed, key: Key, is_null_equal: bool, items: Sequence[object], wanted: Sequence[object]
+) -> bool:
+    """`indexed` gives the keys of a long array."""
+
+def has_any(
+    indexed: _Indexed, key: Key, is_null_equal: bool, items: Sequence[object], wanted: Sequence[object]
+) -> bool: ...
 def quantified(
     comparison: Callable[[], Callable[[object, object], object]],
     is_any: bool,

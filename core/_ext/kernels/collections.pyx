@@ -11,6 +11,11 @@ from ..rows.spilling.sorter cimport Sorter
 
 from ..rows.row_expressions import same
 
+cdef enum:
+    LONG = 20
+
+LONG_ARRAY = LONG
+
 cdef object _same = same
 
 
@@ -36,6 +41,51 @@ def nullif(key, value, other):
 
 def array_key(key, items):
     return [(1,) if item is None else (0, key_of(key, item)) for item in items]
+
+
+cdef inline bint is_equal(object key, object item, object wanted_key) except -1:
+    """NULL equals NULL."""
+    return item is wanted_key if item is None or wanted_key is None else key_of(key, item) == wanted_key
+
+
+def positions(key, items, wanted):
+    wanted = key_of(key, wanted)
+    return [at for at, item in enumerate(items, 1) if is_equal(key, item, wanted)]
+
+
+def without(key, items, unwanted):
+    unwanted = key_of(key, unwanted)
+    return None if items is None else [item for item in items if not is_equal(key, item, unwanted)]
+
+
+cdef object keys_of(object indexed, object key, object items):
+    if len(items) >= LONG:
+        return indexed(items, key)
+    return items if key is _same else [key_of(key, item) for item in items]
+
+
+cdef inline bint has_key(object keys, object wanted, bint is_null_equal) except -1:
+    if len(keys) >= LONG:            # keys that cannot be hashed are searched one by one
+        after_call(None)
+    return (is_null_equal or wanted is not None) and wanted in keys
+
+
+def has_all(indexed, key, bint is_null_equal, items, wanted):
+    there = keys_of(indexed, key, items)
+    for sought in keys_of(indexed, key, wanted):
+        if not has_key(there, sought, is_null_equal):
+            return False
+    return True
+
+
+def has_any(indexed, key, bint is_null_equal, items, wanted):
+    if len(items) < len(wanted):
+        items, wanted = wanted, items
+    there = keys_of(indexed, key, items)
+    for sought in keys_of(indexed, key, wanted):
+        if has_key(there, sought, is_null_equal):
+            return True
+    return False
 
 
 def quantified(comparison, bint is_any, value, items):

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterable
 from datetime import date, datetime, time, tzinfo
-from decimal import Decimal
 from typing import TypeVar
 
 from phantomdb.core.errors.statements import QueryError
@@ -48,15 +47,27 @@ def difference(a: datetime, b: datetime) -> Interval:
 def age(a: datetime, b: datetime) -> Interval:
     """a - b in years, months and days of the calendar. Both have a time zone, or neither."""
 
+def date_bin(stride: Interval, timestamp: datetime, origin: datetime) -> datetime:
+    """The start of the bin that `timestamp` is in; bins are `stride` long and one begins at `origin`."""
+
+def from_epoch(seconds: float) -> datetime: ...
+def interval(months: int, days: int, microseconds: int) -> Interval:
+    """Raises DatetimeOutOfRange for more than 32 bits of months or days, or 64 of microseconds."""
+
+def negate(span: Interval) -> Interval: ...
+def sum_of(a: Interval, b: Interval) -> Interval: ...
+def multiply(span: Interval, factor: float) -> Interval:
+    """1 month * 1.5 = 1 month 15 days."""
+
+def divide(span: Interval, divisor: float) -> Interval: ...
 def missing_unit(word: str, type_: Type, *, is_span: bool = False) -> QueryError:
     """The error for a unit that a function does not take. `is_span`: it takes only spans of time, as date_trunc()."""
 
-def extract(field: str, value: date) -> Decimal | None:
-    """`value`: a date, or a timestamp with or without time zone."""
+def extract(field: str, value: date) -> object:
+    """For a NumericSource, like the next two. `value`: a date, or a timestamp with or without time zone."""
 
-def extract_time(field: str, clock: time) -> Decimal: ...
-def extract_interval(field: str, span: Interval) -> Decimal: ...
-def date_part(extract: Callable[[str, _Value], Decimal | None], field: str, value: _Value) -> float | None: ...
+def extract_time(field: str, clock: time) -> object: ...
+def extract_interval(field: str, span: Interval) -> object: ...
 def truncate(field: str, value: datetime, zone: tzinfo | None = None) -> datetime:
     """date_trunc() of a timestamp with or without time zone."""
 

@@ -12,10 +12,12 @@ from cpython.datetime cimport (date, date_new, datetime, datetime_day, datetime_
                                datetime_year, get_utc, import_datetime, time, time_hour, time_microsecond, time_minute,
                                time_second, timedelta, timedelta_days, timedelta_microseconds, timedelta_seconds)
 from cpython.unicode cimport PyUnicode_DecodeASCII
+from libc.math cimport fabs, isinf, isnan, nearbyint, trunc
 from libc.stdint cimport int64_t
 from libc.stdlib cimport llabs
 
 from ..storage.status cimport checked
+from ..values.numeric cimport int128, narrow
 from ..values.objects cimport scalar_append
 from ..values.scalars cimport (Buffer, Civil, DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, VALUE_INTERVAL, buffer_init,
                                civil_from_days, days_from_civil, moment_text)
@@ -23,9 +25,10 @@ from ..values.timestamps cimport in_zone, is_infinite, with_zone
 
 import decimal
 
-from phantomdb.core.errors.statements import (DatetimeOutOfRange, FeatureNotSupported, InvalidDatetime,
+from phantomdb.core.errors.statements import (DatetimeOutOfRange, DivisionByZero, FeatureNotSupported, InvalidDatetime,
                                               InvalidParameterValue)
 from phantomdb.core.values import DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, Interval
+from phantomdb.core.values.infinite import infinite
 from phantomdb.core.values.time_zones import zone_named
 
 from ..rows.call_checks import statement as _statement
@@ -43,12 +46,12 @@ cdef extern from *:
 
 cdef enum:
     JULIAN_DAY_OF_1970 = 2_440_588
+    SECONDS_UNTIL_2000 = 946_684_800
     CYCLE_YEARS = 400                # after which the calendar repeats
     CYCLE_DAYS = 146_097
     NAME_COLUMNS = 9                 # of the longest name of a month or day, to which shorter ones are padded
 
 cdef object _Decimal = decimal.Decimal, UTC = get_utc(), running = _statement.get, new_tuple = tuple.__new__
-cdef object shifted = decimal.Context(decimal.MAX_PREC).scaleb
 
 
 # -------------------------------------------------------------------- readings
@@ -277,6 +280,78 @@ def age(datetime a not None, datetime b not None):
     return interval_of(sign * months, sign * days, sign * clock)
 
 
+def date_bin(stride, datetime timestamp not None, datetime origin not None):
+    cdef int64_t months, days, microseconds
+    months, days, microseconds = stride
+    if months:
+        raise FeatureNotSupported("timestamps cannot be binned into intervals containing months or years")
+    cdef int128 step = <int128> days * DAY_MICROSECONDS + microseconds
+    if step <= 0:
+        raise DatetimeOutOfRange("stride must be greater than zero")
+    if is_infinite(timestamp):
+        return timestamp
+    cdef int64_t distance = length_of(timestamp - origin)
+    distance -= rest_of(distance, <int64_t> min(step, <int128> 1 << 62))         # that is longer than all years
+    return timestamp_at(reading_of(origin) + distance, datetime_tzinfo(origin))
+
+
+def from_epoch(double seconds):
+    if isnan(seconds):
+        raise DatetimeOutOfRange("timestamp cannot be NaN")
+    if isinf(seconds):
+        return infinite(True, True, 1 if seconds > 0 else -1)
+    if not MIN_DAYS * 86400.0 <= seconds < (MAX_DAYS + 1) * 86400.0:
+        raise DatetimeOutOfRange(f'timestamp out of range: "{seconds:g}"')
+    # PostgreSQL counts from 2000, which decides how the last digit is rounded.
+    cdef int64_t since_2000 = <int64_t> nearbyint((seconds - <int> SECONDS_UNTIL_2000) * 1e6)
+    return timestamp_at(since_2000 + SECONDS_UNTIL_2000 * SECOND_MICROSECONDS, UTC)
+
+
+# -------------------------------------------------------------------- intervals
+
+cdef object checked_interval(int128 months, int128 days, int128 microseconds):
+    if max(months, -months, days, -days) >> 31 or max(microseconds, -microseconds) >> 63:
+        raise DatetimeOutOfRange("interval out of range")
+    return interval_of(<int64_t> months, <int64_t> days, <int64_t> microseconds)
+
+
+def interval(months, days, microseconds):
+    try:
+        return checked_interval(<int64_t> months, <int64_t> days, <int64_t> microseconds)
+    except OverflowError:
+        raise DatetimeOutOfRange("interval out of range") from None
+
+
+def negate(span):
+    return interval(-span[0], -span[1], -span[2])
+
+
+def sum_of(a, b):
+    return interval(a[0] + b[0], a[1] + b[1], a[2] + b[2])
+
+
+cdef object scaled(double months, double days, double microseconds):
+    """A fraction of a month goes to the days, a fraction of a day to the clock. PostgreSQL computes with floats, too."""
+    cdef double rest_days = nearbyint((months - trunc(months)) * 30 * 1e6) / 1e6
+    cdef double seconds = nearbyint((days - trunc(days) + rest_days - trunc(rest_days)) * 86400 * 1e6) / 1e6
+    cdef double carried = trunc(seconds / 86400)
+    days = trunc(days) + carried + trunc(rest_days)
+    microseconds = nearbyint(microseconds + (seconds - carried * 86400) * 1e6)
+    if not fabs(months) + fabs(days) + fabs(microseconds) < 1e20:        # or NaN
+        raise DatetimeOutOfRange("interval out of range")
+    return checked_interval(<int128> months, <int128> days, <int128> microseconds)
+
+
+def multiply(span, double factor):
+    return scaled(<double> span[0] * factor, <double> span[1] * factor, <double> span[2] * factor)
+
+
+def divide(span, double divisor):
+    if divisor == 0:
+        raise DivisionByZero
+    return scaled(<double> span[0] / divisor, <double> span[1] / divisor, <double> span[2] / divisor)
+
+
 # -------------------------------------------------------------------- fields
 
 cdef enum Unit:                      # in the order of SPELLINGS
@@ -309,8 +384,8 @@ def missing_unit(word, type_, *, bint is_span=False):
 cdef object field_of_clock(Unit unit, int64_t clock):
     """For the units up to HOUR."""
     if unit >= MINUTE:
-        return _Decimal(clock // HOUR_MICROSECONDS if unit == HOUR else clock // MINUTE_MICROSECONDS % 60)
-    return shifted(clock % MINUTE_MICROSECONDS, -3 * <int> unit)
+        return narrow(clock // HOUR_MICROSECONDS if unit == HOUR else clock // MINUTE_MICROSECONDS % 60, 0)
+    return narrow(clock % MINUTE_MICROSECONDS, 3 * <int> unit)
 
 
 cdef int64_t field_of_day(Unit unit, int64_t days) noexcept:
@@ -344,19 +419,19 @@ def extract(field, date value not None):
     if unit == UNKNOWN or (unit >= ZONE and not has_zone) or (unit <= HOUR and not has_clock):
         raise missing_unit(field, TIMESTAMPTZ if has_zone else TIMESTAMP if has_clock else DATE)
     if not has_clock:
-        return _Decimal(day_of(value) * 86400 if unit == EPOCH else field_of_day(unit, day_of(value)))
+        return narrow(day_of(value) * 86400 if unit == EPOCH else field_of_day(unit, day_of(value)), 0)
     if unit == EPOCH:
-        return shifted(reading_of(shown_in(<datetime> value, UTC) if has_zone else <datetime> value), -6)
+        return narrow(reading_of(shown_in(<datetime> value, UTC) if has_zone else <datetime> value), 6)
     reading = reading_of(shown_in(<datetime> value, session_zone()) if has_zone else <datetime> value)
     if unit >= ZONE:
         offset = floor_of(reading - reading_of(<datetime> value), SECOND_MICROSECONDS)
-        return _Decimal(offset if unit == ZONE else offset // 3600 if unit == ZONE_HOUR else offset // 60 % 60)
+        return narrow(offset if unit == ZONE else offset // 3600 if unit == ZONE_HOUR else offset // 60 % 60, 0)
     if unit <= HOUR:
         return field_of_clock(unit, rest_of(reading, DAY_MICROSECONDS))
-    number = _Decimal(field_of_day(unit, floor_of(reading, DAY_MICROSECONDS)))
+    cdef int64_t number = field_of_day(unit, floor_of(reading, DAY_MICROSECONDS))
     if unit == JULIAN:
         return number + (_Decimal(rest_of(reading, DAY_MICROSECONDS)) / DAY_MICROSECONDS).quantize(_Decimal("1e-20"))
-    return number
+    return narrow(number, 0)
 
 
 cdef inline int64_t clock_of(time value) noexcept:
@@ -368,28 +443,23 @@ def extract_time(field, time clock not None):
     cdef Unit unit = unit_of(field)
     if unit > HOUR and unit != EPOCH:
         raise missing_unit(field, TIME)
-    return shifted(clock_of(clock), -6) if unit == EPOCH else field_of_clock(unit, clock_of(clock))
+    return narrow(clock_of(clock), 6) if unit == EPOCH else field_of_clock(unit, clock_of(clock))
 
 
 def extract_interval(field, span not None):
     cdef Unit unit = unit_of(field)
-    cdef int64_t months, days, microseconds
+    cdef int64_t months, days, microseconds, quarters_of_days
     months, days, microseconds = span
     if unit <= HOUR:
         return field_of_clock(unit, microseconds)
     if unit == EPOCH:                # a year has 365.25 days
-        quarters_of_days = <object> (months // 12 * 1461 + (months % 12 * 30 + days) * 4)
-        return shifted(quarters_of_days * (DAY_MICROSECONDS // 4) + microseconds, -6)
+        quarters_of_days = months // 12 * 1461 + (months % 12 * 30 + days) * 4
+        return narrow(<int128> quarters_of_days * (DAY_MICROSECONDS // 4) + microseconds, 6)
     if unit == WEEK or unit > MILLENNIUM:
         raise missing_unit(field, INTERVAL)
     if unit <= QUARTER:
-        return _Decimal(days if unit == DAY else months % 12 if unit == MONTH else months % 12 // 3 + 1)
-    return _Decimal(months // (12 if unit == YEAR else 120 if unit == DECADE else 1200 if unit == CENTURY else 12000))
-
-
-def date_part(extract, field, value):
-    number = extract(field, value)
-    return None if number is None else float(number)
+        return narrow(days if unit == DAY else months % 12 if unit == MONTH else months % 12 // 3 + 1, 0)
+    return narrow(months // (12 if unit == YEAR else 120 if unit == DECADE else 1200 if unit == CENTURY else 12000), 0)
 
 
 cdef int64_t[5] UNIT_MICROSECONDS = [1, 1000, SECOND_MICROSECONDS, MINUTE_MICROSECONDS, HOUR_MICROSECONDS]

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, Literal, TypeAlias, TypeVar
 
 from phantomdb.core.values import JsonNull
 
@@ -34,6 +34,15 @@ def contains(document: object, part: object) -> bool:
 def concatenate(a: object, b: object) -> dict[str, object] | list[object]: ...
 def without_key(document: object, key: str) -> object: ...
 def without_keys(document: object, keys: Sequence[str | None]) -> object: ...
+def without_path(document: object, path: Sequence[str | None]) -> object: ...
+def with_path(
+    document: object, path: Sequence[str | None], value: object, change: Literal["set", "replace", "before", "after"]
+) -> object:
+    """Returns the document with a value at a path. "set" adds or replaces it; "replace" only replaces; "before" and
+    "after" insert. Raises InvalidParameterValue if the document is a scalar, or an insertion meets an existing key, and
+    InvalidTextRepresentation if a step into an array is not a number."""
+
+def without_nulls(document: object) -> object: ...
 def number_of(write: Callable[[object], str], value: object) -> int | Decimal | str:
     """A float or numeric as a part of a document, with the digits of its text. NaN and infinity are strings."""
 

@@ -1,4 +1,4 @@
-"""The operators of jsonb that read or merge documents, and the functions that make json and jsonb of SQL values.
+"""The operators of jsonb that read or change documents, and the functions that make json and jsonb of SQL values.
 
 Arguments and results are whole values, whose JSON null is JSON_NULL; `inner` and `outer` convert between that and the
 None that stands for null inside a document.
@@ -12,12 +12,12 @@ from decimal import Decimal
 from json import loads
 from json.encoder import encode_basestring
 
-from phantomdb.core.errors.statements import InvalidParameterValue
-from phantomdb.core.values import JSON_NULL, JsonNull
+from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NullValueNotAllowed
+from phantomdb.core.values import JSON_NULL, NUMERIC as _NUMERIC, JsonNull
 from phantomdb.core.values.json import write_json
 from phantomdb.core.values.order_bytes import json_bytes
 
-from .numerics import scale_of
+from .numerics import cast_to_text, scale_of
 
 cdef extern from "Python.h":
     int Py_EnterRecursiveCall(const char *where) except *        # which number says that it has raised is not defined
@@ -28,6 +28,7 @@ cdef enum:
     INT_DIGITS_MAX = 4300            # Python takes long to make a longer int, and refuses to write it
 
 cdef object NULL_DOCUMENT = JSON_NULL, keeps_quotes = ContextVar("keeps_quotes", default=False)
+cdef object _Decimal = Decimal, write_numeric = cast_to_text(_NUMERIC)
 
 
 cpdef object inner(object value):
@@ -47,6 +48,10 @@ cpdef object text_of(object value):
         return value
     if type(value) is int:
         return str(value)
+    if type(value) is bool:
+        return "true" if value else "false"
+    if type(value) is _Decimal and value.is_finite():
+        return write_numeric(value)
     text = write_json(value)
     return loads(text) if text.startswith('"') and not keeps_quotes.get() else text
 
@@ -187,6 +192,65 @@ cpdef object without_keys(object document, object keys):
     for key in keys:
         kept.pop(key, None)
     return kept
+
+
+def without_path(document, path):
+    if not is_container(document):
+        raise InvalidParameterValue("cannot delete path in scalar")
+    return changed(document, path, 0, None, "delete") if path and document else document
+
+
+def with_path(document, path, value, str change not None):
+    if not is_container(document):
+        raise InvalidParameterValue("cannot set path in scalar")
+    return changed(document, path, 0, inner(value), change) if path and (document or change != "replace") else document
+
+
+cdef object changed(object node, object path, Py_ssize_t level, object value, str change):
+    cdef bint is_there
+    if not is_container(node):
+        return node
+    if (step := path[level]) is None:
+        raise NullValueNotAllowed(f"path element at position {level + 1} is null")
+    if isinstance(node, dict):
+        place, node, is_there = step, dict(node), step in node
+    elif (place := index_of(step)) is None:
+        raise InvalidTextRepresentation(f'path element at position {level + 1} is not an integer: "{step}"')
+    else:
+        place, node = place + len(node) if place < 0 else place, list(node)
+        is_there = 0 <= place < len(node)
+    if level < len(path) - 1:
+        Py_EnterRecursiveCall(" in a document")
+        try:
+            if is_there:
+                node[place] = changed(node[place], path, level + 1, value, change)
+        finally:
+            Py_LeaveRecursiveCall()
+    elif is_there and change == "delete":
+        del node[place]
+    elif is_there and change in ("set", "replace"):
+        node[place] = value
+    elif change in ("delete", "replace"):
+        pass
+    elif isinstance(node, list):
+        node.insert(max(place + (is_there and change == "after"), 0), value)
+    elif is_there:
+        raise InvalidParameterValue("cannot replace existing key")
+    else:
+        node[place] = value
+    return node
+
+
+cpdef object without_nulls(object document):
+    if not is_container(document):
+        return document
+    Py_EnterRecursiveCall(" in a document")
+    try:
+        if isinstance(document, dict):
+            return {key: without_nulls(value) for key, value in document.items() if value is not None}
+        return [without_nulls(item) for item in document]
+    finally:
+        Py_LeaveRecursiveCall()
 
 
 # -------------------------------------------------------------------- SQL values as jsonb

@@ -22,6 +22,17 @@ class NumericKernel:
 
     def __call__(self, first: Decimal | int, second: Decimal | int | None = None) -> Any: ...
 
+class NumericSource:
+    """A function that makes a number of other values: `kernel` of what `function` gives, which may be a Numeric, or
+    None for NULL."""
+
+    def __init__(self, function: Callable[..., object], kernel: NumericKernel) -> None: ...
+    @property
+    def function(self) -> Callable[..., object]: ...
+    @property
+    def kernel(self) -> NumericKernel: ...
+    def __call__(self, *arguments: object) -> Any: ...
+
 class NumericCall(RowExpression):
     """The value of a kernel for its arguments, or NULL if one of them is."""
 
@@ -42,8 +53,8 @@ def cast_to_numeric(target: Type) -> NumericKernel:
 def cast_to_integer(bits: int) -> NumericKernel:
     """It rounds half away from zero."""
 
-def fit_numeric(value: Decimal, target: Type) -> Decimal:
-    """cast_to_numeric() for one value."""
+def cast_to_text(source: Type) -> NumericKernel:
+    """numeric(p,s) has s digits after the point; without a declared scale the value keeps its own."""
 
 def numeric_in_range(value: Decimal) -> Decimal:
     """`value` as storage keeps it: without negative zero, its digits within PostgreSQL's limits."""
@@ -128,5 +139,8 @@ def variances(
 
 def int_in_range(value: int, bits: int) -> int: ...
 def read_int(text: str, bits: int) -> int: ...
-def write_numeric(value: Decimal, type_: Type) -> str:
-    """numeric(p,s) has s digits after the point; without a declared scale the value keeps its own."""
+def number_in_text(text: str) -> object:
+    """For a NumericSource. It raises InvalidTextRepresentation and NumericValueOutOfRange."""
+
+def number_in_float(bits: int, value: float) -> object:
+    """For a NumericSource. It keeps the digits that a float certainly has: 15, or 6 for a real."""

@@ -10,11 +10,11 @@ The digits are read from the text of a Decimal, which is made several times as f
 cimport cython
 from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.object cimport Py_GT, Py_LT
-from cpython.unicode cimport PyUnicode_AsUTF8AndSize
-from libc.math cimport isinf, sqrt
+from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DecodeASCII
+from libc.math cimport fabs, floor, frexp, isinf, ldexp, sqrt
 from libc.stdint cimport uint64_t
 from libc.stdlib cimport atoll
-from libc.string cimport memchr, memcpy
+from libc.string cimport memcpy
 
 from ..rows.call_checks cimport after_call
 from ..rows.row_expressions cimport Constant, RowExpression
@@ -29,6 +29,7 @@ from phantomdb.core.errors.statements import (DivisionByZero, FeatureNotSupporte
 from ..rows.row_expressions import number_comparison, numbers_compare
 
 cdef extern from *:
+    bint PyUnicode_IS_ASCII(object text) noexcept
     int leading_zeros "__builtin_clzll"(uint64_t value) noexcept
 
 cdef enum:
@@ -37,6 +38,7 @@ cdef enum:
     MOST_SCALE = 1000
     BEFORE_POINT = 131_072
     AFTER_POINT = 16_383
+    FLOAT_BITS = 53
     NARROW_BITS = 125                # so that no sum of two overflows
 
 cdef enum Rounding:
@@ -326,7 +328,7 @@ cdef class NumericKernel:
     cdef object target               # the type, for messages
 
     cdef int require(self, object second) except -1:
-        if second is None and self.body in (add, subtract, multiply, divide, remainder):
+        if second is None and self.body in (add, subtract, multiply, divide, whole_quotient, remainder):
             raise TypeError("an operator takes two numerics")
         return 0
 
@@ -357,6 +359,16 @@ cdef object divide(NumericKernel kernel, Numeric a, Numeric b):
     return quotient_of(a, b)
 
 
+cdef object whole_quotient(NumericKernel kernel, Numeric a, Numeric b):
+    cdef int128 first, second
+    require_divisor(a, b)
+    if aligned(a, b, &first, &second):
+        return narrow(first // second, 0)
+    if not (is_finite(a) and is_finite(b)):
+        return quotient_of(a, b)
+    return in_range(wide(exact.divide_int(a.decimal(), b.decimal())))
+
+
 cdef object remainder(NumericKernel kernel, Numeric a, Numeric b):
     cdef int128 first, second
     require_divisor(a, b)
@@ -372,6 +384,10 @@ cdef object negate(NumericKernel kernel, Numeric a, Numeric unused):
 
 cdef object absolute(NumericKernel kernel, Numeric a, Numeric unused):
     return wide(a.made.copy_abs()) if a.is_wide else narrow(magnitude(a.digits), a.scale)
+
+
+cdef object sign(NumericKernel kernel, Numeric a, Numeric unused):
+    return numeric_of(with_nan.compare(a.made, 0)) if a.is_wide else narrow((a.digits > 0) - (a.digits < 0), 0)
 
 
 cdef object to_places(NumericKernel kernel, Numeric a, Numeric places):
@@ -420,7 +436,7 @@ cdef object integer(NumericKernel kernel, Numeric a, Numeric unused):
 
 
 cdef object double_precision(NumericKernel kernel, Numeric a, Numeric unused):
-    if not a.is_wide and bits_of(a.digits) <= 53 and a.scale <= 22:      # both are exact, so it is rounded once
+    if not a.is_wide and bits_of(a.digits) <= FLOAT_BITS and a.scale <= 22:      # both are exact, so it is rounded once
         return <double> a.digits / <double> POWERS[a.scale]
     cdef double result = float(a.decimal())
     if (isinf(result) and is_finite(a)) or (result == 0 and not is_zero(a)):
@@ -428,12 +444,31 @@ cdef object double_precision(NumericKernel kernel, Numeric a, Numeric unused):
     return result
 
 
+cdef object as_text(NumericKernel kernel, Numeric a, Numeric unused):
+    cdef char text[NARROW_DIGITS + 8]
+    cdef int at = sizeof(text), count = 0
+    a = a if kernel.scale < 0 else rounded(a, kernel.scale, HALF_AWAY)
+    if a.is_wide:
+        return f"{a.made:f}"
+    cdef int128 rest = magnitude(a.digits)
+    while rest or count <= a.scale:
+        at -= 1 + (0 < count == a.scale)
+        if 0 < count == a.scale:
+            text[at + 1] = c'.'
+        text[at] = c'0' + <int> (rest % 10 if rest >> 64 else <uint64_t> rest % 10)
+        rest, count = rest // 10 if rest >> 64 else <int128> (<uint64_t> rest // 10), count + 1
+    text[at - 1] = c'-'
+    at -= a.digits < 0
+    return PyUnicode_DecodeASCII(text + at, sizeof(text) - at, NULL)
+
+
 KERNELS = {
     "+": kernel_of(add), "-": kernel_of(subtract), "*": kernel_of(multiply), "/": kernel_of(divide),
     "%": kernel_of(remainder), "negate": kernel_of(negate), "abs": kernel_of(absolute),
     "round": kernel_of(to_places, HALF_AWAY), "trunc": kernel_of(to_places, TOWARD_ZERO),
     "ceil": kernel_of(to_places, UPWARD), "floor": kernel_of(to_places, DOWNWARD),
-    "numeric": kernel_of(unchanged), "float8": kernel_of(double_precision),
+    "numeric": kernel_of(unchanged), "float8": kernel_of(double_precision), "div": kernel_of(whole_quotient),
+    "sign": kernel_of(sign),
 }
 
 
@@ -449,8 +484,24 @@ def cast_to_integer(int bits):
     return kernel_of(integer, bits)
 
 
-def fit_numeric(value, target):
-    return cast_to_numeric(target)(value)
+def cast_to_text(source):
+    cdef NumericKernel kernel = kernel_of(as_text)
+    kernel.scale = -1 if source.precision is None else max(source.scale or 0, 0)
+    return kernel
+
+
+@cython.final
+cdef class NumericSource:
+    cdef readonly object function
+    cdef readonly NumericKernel kernel
+
+    def __init__(self, function, NumericKernel kernel not None):
+        kernel.require(None)
+        self.function, self.kernel = function, kernel
+
+    def __call__(self, *arguments):
+        number = self.function(*arguments)
+        return None if number is None else boxed(self.kernel.body(self.kernel, numeric_of(number), None))
 
 
 # -------------------------------------------------------------------- expressions
@@ -717,7 +768,7 @@ def variances(bint is_sample, root, tuple counts not None, tuple totals not None
     return out
 
 
-# -------------------------------------------------------------------- integers and texts
+# -------------------------------------------------------------------- integers, texts and floats
 
 cpdef object int_in_range(object value, int bits):
     cdef int overflow = 0
@@ -727,41 +778,84 @@ cpdef object int_in_range(object value, int bits):
     return value
 
 
-cdef inline bint is_blank(Py_UCS4 letter) noexcept:
-    return letter in " \t\n\r\f\v"
+cdef struct Written:
+    int128 digits                    # without a sign, and only the leading ones if it is wide
+    Py_ssize_t scale
+    bint is_negative, is_whole, is_wide
+
+
+cdef bint scan(object text, Written *number) except -1:
+    """Reads [sign] digits [. digits] [E [sign] digits] between blanks. False: the text is not of that form."""
+    cdef Py_ssize_t size, count = 0
+    cdef bint is_fraction = False
+    if not isinstance(text, str):
+        raise TypeError("a number is read from a str")
+    if not PyUnicode_IS_ASCII(text):
+        return False
+    cdef const char *at = PyUnicode_AsUTF8AndSize(text, &size)           # it ends with a zero, at which all loops stop
+    cdef const char *end = at + size
+    while at[0] in b" \t\n\r\f\v":
+        at += 1
+    number.digits, number.scale, number.is_wide, number.is_negative = 0, 0, False, at[0] == c'-'
+    at += at[0] in b"+-"
+    while c'0' <= at[0] <= c'9' or (at[0] == c'.' and not is_fraction):
+        if at[0] == c'.':
+            is_fraction = True
+        else:
+            count, number.scale = count + 1, number.scale + is_fraction
+            number.is_wide |= number.digits >= POWERS[NARROW_DIGITS - 1] or number.scale > NARROW_DIGITS
+            if not number.is_wide:
+                number.digits = number.digits * 10 + (at[0] - c'0')
+        at += 1
+    number.is_whole = not is_fraction and at[0] not in b"eE"
+    if at[0] in b"eE":
+        at += 1 + (at[1] in b"+-")
+        number.is_wide, count = True, count * (c'0' <= at[0] <= c'9')
+        while c'0' <= at[0] <= c'9':
+            at += 1
+    while at[0] in b" \t\n\r\f\v":
+        at += 1
+    return count > 0 and at == end
 
 
 def read_int(text, int bits):
-    cdef str plain = text if type(text) is str else str.__str__(text)
-    cdef Py_ssize_t at = 0, end = len(plain), first
-    cdef int128 number = 0
-    cdef bint is_negative = False
-    while at < end and is_blank(plain[at]):
-        at += 1
-    while at < end and is_blank(plain[end - 1]):
-        end -= 1
-    if at < end and plain[at] in "+-":
-        is_negative = plain[at] == "-"
-        at += 1
-    first = at
-    while at < end and "0" <= plain[at] <= "9":
-        if not number >> 64:
-            number = number * 10 + (<int> plain[at] - 48)
-        at += 1
-    if at < end or at == first:
+    cdef Written number
+    if not (scan(text, &number) and number.is_whole):
         raise InvalidTextRepresentation(f'invalid input syntax for type {INTEGER_NAMES[bits]}: "{text}"')
-    if len(plain) >= 1000 or (number - is_negative) >> (bits - 1) > 0:
+    if len(text) >= 1000 or (number.digits - number.is_negative) >> (bits - 1) > 0:
         raise NumericValueOutOfRange(f'value "{text}" is out of range for type {INTEGER_NAMES[bits]}')
-    return <long long> (-number if is_negative else number)
+    return <long long> (-number.digits if number.is_negative else number.digits)
 
 
-def write_numeric(value, type_):
-    cdef Py_ssize_t size
-    text = text_of(value)            # several times as fast as format()
-    cdef const char *start = PyUnicode_AsUTF8AndSize(text, &size)
-    cdef const char *point = <const char *> memchr(start, c'.', size)
-    cdef bint is_free = type_.precision is None
-    if memchr(start, c'E', size) == NULL and (start[0] != c'-' or value) and (
-            is_free or type_.scale == (0 if point == NULL else start + size - 1 - point)):
-        return text
-    return f"{value if is_free else round_half_away(value, max(type_.scale or 0, 0)):f}"
+cpdef Numeric number_in_text(object text):
+    cdef Written number
+    cdef bint is_number = scan(text, &number)
+    if is_number and not number.is_wide:
+        return narrow(-number.digits if number.is_negative else number.digits, <int> number.scale)
+    word = text.strip(" \t\n\r\f\v")
+    if not is_number:
+        if word.lower() not in ("nan", "inf", "+inf", "-inf", "infinity", "+infinity", "-infinity"):
+            raise InvalidTextRepresentation(f'invalid input syntax for type numeric: "{text}"')
+        return wide(_Decimal(word))
+    try:
+        value = numeric_in_range(exact.create_decimal(word))
+    except decimal.Overflow:
+        raise NumericValueOutOfRange("value overflows numeric format") from None
+    return in_range(rounded(wide(value), min(scale_in(wide(value)), <long long> AFTER_POINT), HALF_AWAY))
+
+
+def number_in_float(int bits, double value):
+    cdef int count = 6 if bits == 32 else 15, power, scale
+    if not 1e-5 <= fabs(value) < <double> POWERS[count]:
+        return number_in_text(f"{value:.{count}g}") if value else ZERO
+    cdef int128 digits = <int128> ldexp(frexp(fabs(value), &power), FLOAT_BITS), half = 1
+    cdef int shift = FLOAT_BITS - power                      # the value is exactly digits / 2 ** shift
+    scale = max(count - 1 - <int> floor(power * 0.30103), 0)             # log10(2); it may be too low, never too high
+    digits *= POWERS[scale]
+    while digits >> shift < POWERS[count - 1]:
+        digits, scale = digits * 10, scale + 1
+    half <<= shift - 1
+    cdef long long kept = <long long> ((digits + half - 1 + (digits >> shift & 1)) >> shift)     # half to even
+    while scale and kept % 10 == 0:
+        kept, scale = kept // 10, scale - 1
+    return narrow(-kept if value < 0 else kept, scale)

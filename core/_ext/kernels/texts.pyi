@@ -1,7 +1,9 @@
 """The functions on text. One whose result would be too long raises ProgramLimitExceeded."""
 
-from collections.abc import Callable, Sequence
-from typing import AnyStr, TypeAlias
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, AnyStr, TypeAlias
+
+from regex import Match
 
 _Writer: TypeAlias = Callable[[object], str]
 
@@ -40,16 +42,25 @@ def replace(text: str, old: str, new: str) -> str: ...
 def trim(from_left: bool, from_right: bool, text: AnyStr, unwanted: AnyStr = ...) -> AnyStr:
     """The text without the unwanted characters, or blanks, at its ends."""
 
-def like(
-    test_of: Callable[[str, str, bool], Callable[[str], object]],
-    most_linear: int,
-    is_case_blind: bool,
-    is_negated: bool,
-    text: str,
-    pattern: str,
-    escape: str = "\\",
-) -> bool:
-    """`test_of` compiles (pattern, escape, is_case_blind). A pattern longer than `most_linear` needs a thread."""
+def join_items(
+    write: Callable[[Any], str], items: Iterable[object] | None, separator: str | None, null_text: str | None = None
+) -> str | None:
+    """array_to_string()."""
+
+def split(text: str | None, separator: str | None, null_text: str | None = None) -> list[str | None] | None:
+    """The pieces of `text`. A separator that is NULL splits it into characters, an empty one not at all."""
+
+def replace_matches(text: str, matches: Iterable[Match[str]], template: tuple[str | int, ...]) -> str:
+    """`template` has texts, and the numbers of groups."""
+
+def split_at_matches(text: str, matches: Iterable[Match[str]]) -> list[str]:
+    """An empty match at the end of the text, or right after another match, does not count."""
+
+def like(is_negated: bool, text: str, compiled: tuple[Callable[[str], object], bool]) -> bool:
+    """`compiled`: the test of a pattern, and whether that is too long for an inline run."""
+
+def has_end(side: int, part: str, text: str) -> bool:
+    """Whether the text begins (side -1) or ends (1) with the part."""
 
 def has_part(part: str, text: str) -> bool: ...
 def apply_folded(test: Callable[[str], object], text: str) -> object: ...

@@ -15,6 +15,7 @@ from phantomdb.core.values.lengths import LENGTH_MAX as _LENGTH_MAX, limited
 cdef extern from "Python.h":
     Py_ssize_t PyUnicode_Find(object text, object sought, Py_ssize_t start, Py_ssize_t end, int direction) except -2
     object PyUnicode_Substring(object text, Py_ssize_t start, Py_ssize_t end)
+    Py_ssize_t PyUnicode_Tailmatch(object text, object part, Py_ssize_t start, Py_ssize_t end, int side) except -1
     Py_UCS4 PyUnicode_ReadChar(object text, Py_ssize_t index) except? 0xFFFFFFFF
 
 cdef enum:
@@ -54,6 +55,18 @@ def concat_ws(tuple writers not None, separator, *values):
     for at in range(len(values)):
         if values[at] is not None:
             text = writers[at](values[at])
+            length = within_limit(length + len(text) + (len(separator) if pieces else 0))
+            pieces.append(text)
+    return separator.join(pieces)
+
+
+def join_items(write, items, separator, null_text=None):
+    cdef list pieces = []
+    cdef long long length = 0
+    if items is None or separator is None:
+        return None
+    for item in items:
+        if (text := null_text if item is None else after_call(write(item))) is not None:
             length = within_limit(length + len(text) + (len(separator) if pieces else 0))
             pieces.append(text)
     return separator.join(pieces)
@@ -159,6 +172,13 @@ def position(text, sought):
     return PyUnicode_Find(text, sought, 0, len(text), 1) + 1
 
 
+def split(text, separator, null_text=None):
+    if not text:
+        return None if text is None else []
+    pieces = list(text) if separator is None else text.split(separator) if separator else [text]
+    return pieces if null_text is None else [None if piece == null_text else piece for piece in pieces]
+
+
 def split_part(text, delimiter, long long n):
     cdef Py_ssize_t start = 0, stop, length = len(text), step = len(delimiter)
     if n == 0:
@@ -200,6 +220,33 @@ def replace(text, old, new):
     return text.replace(old, new) if old else text
 
 
+def replace_matches(text, matches, tuple template not None):
+    cdef list pieces = []
+    cdef long long length = 0
+    cdef Py_ssize_t last = 0, start, stop
+    for match in matches:
+        start, stop = after_call(match.span())
+        pieces.append(part_of(text, last, start))
+        length, last = length + start - last, stop
+        for piece in template:
+            pieces.append(piece := match[piece] or "" if type(piece) is int else piece)
+            length = within_limit(length + len(piece))
+    pieces.append(part_of(text, last, len(text)))
+    return "".join(pieces)
+
+
+def split_at_matches(text, matches):
+    cdef list parts = []
+    cdef Py_ssize_t last = 0, start, stop
+    for match in matches:
+        start, stop = after_call(match.span())
+        if start != stop or (start != last and start != len(text)):
+            parts.append(part_of(text, last, start))
+            last = stop
+    parts.append(part_of(text, last, len(text)))
+    return parts
+
+
 def trim(bint from_left, bint from_right, text, unwanted=" "):
     # strip() would search all unwanted characters for each one that it removes.
     cdef Py_ssize_t start = 0, stop = len(text)
@@ -218,10 +265,15 @@ def trim(bint from_left, bint from_right, text, unwanted=" "):
 
 # -------------------------------------------------------------------- LIKE
 
-def like(test_of, Py_ssize_t most_linear, bint is_case_blind, bint is_negated, text, pattern, escape="\\"):
-    if len(pattern) > most_linear:
+def like(bint is_negated, text, tuple compiled not None):
+    test, is_long = compiled
+    if is_long:
         require_thread()
-    return bool(test_of(pattern, escape, is_case_blind)(text)) != is_negated
+    return bool(test(text)) != is_negated
+
+
+def has_end(int side, part, text):
+    return PyUnicode_Tailmatch(text, part, 0, len(text), side) == 1
 
 
 def has_part(part, text):

@@ -98,6 +98,20 @@ class FunctionValue(RowExpression):
 
     def __init__(self, function: Callable[..., object], arguments: Iterable[_Evaluator], is_strict: bool) -> None: ...
 
+class Staged:
+    """A strict function whose arguments after the first, such as a pattern and its flags, take long to read:
+    `function(first, read(*others))`. `read` never gives None, and its result depends on nothing else."""
+
+    def __init__(self, function: Callable[[Any, Any], object], read: Callable[..., object]) -> None: ...
+    @property
+    def read(self) -> Callable[..., object]: ...
+    def __call__(self, first: object, *others: object) -> Any: ...
+
+class StagedCall(RowExpression):
+    """`others` gives what `staged.read` has made of them. It may raise, so it waits for a value that is not NULL."""
+
+    def __init__(self, staged: Staged, first: RowExpression, others: RowExpression) -> None: ...
+
 class Arithmetic(RowExpression):
     """+, -, * or / of two floats, or these and % of two integers whose result fits `bits`. All other cases, such as
     an overflow, go to `function`."""
@@ -114,6 +128,9 @@ def numbers_compare(operator: int, left: object, right: object) -> bool:
 
 def float_key(value: float | Decimal) -> object:
     """The sort key of a float or a numeric: the value itself, or for NaN an object that comes after all numbers."""
+
+def interval_key(span: tuple[int, int, int]) -> int:
+    """The length in microseconds, with 30 days to a month."""
 
 def same(value: _Value) -> _Value:
     """The sort key of values that Python compares in our order."""

@@ -328,6 +328,36 @@ cdef class FunctionValue(RowExpression):
 
 
 @cython.final
+cdef class Staged:
+    """A strict function whose arguments after the first, such as a pattern and its flags, take long to read:
+    `function(first, read(*others))`. If they are the same for all rows, a StagedCall reads them once."""
+
+    cdef readonly object function, read
+
+    def __init__(self, function, read):
+        self.function, self.read = function, read
+
+    def __call__(self, first, *others):
+        return self.function(first, self.read(*others))
+
+
+@cython.final
+cdef class StagedCall(RowExpression):
+    """`others` gives what `staged.read` has made of them. It may raise, so it waits for a value that is not NULL."""
+
+    cdef object function
+    cdef RowExpression first, others
+
+    def __init__(self, Staged staged not None, RowExpression first not None, RowExpression others not None):
+        self.function, self.first, self.others = staged.function, first, others
+
+    cdef object value(self, object row):
+        if (first := admitted(self.first.value(row))) is None or (others := self.others.value(row)) is None:
+            return None
+        return after_call(self.function(first, others))
+
+
+@cython.final
 cdef class Arithmetic(RowExpression):
     """+, -, * or / of two floats, or these and % of two integers whose result fits `bits`. All other cases, such as
     an overflow, go to `function`."""
@@ -426,6 +456,11 @@ cdef _AfterNumbers NAN_KEY = _AfterNumbers()
 
 def float_key(value):
     return NAN_KEY if is_nan(value) else value
+
+
+def interval_key(span):
+    cdef long long months = span[0], days = span[1]
+    return <object> (months * 30 + days) * 86_400_000_000 + span[2]
 
 
 def same(value):

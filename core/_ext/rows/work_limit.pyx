@@ -2,11 +2,11 @@
 
 A plan does not tell how long its values will be. So a run gives up at a long one, since no call can be interrupted, and
 after many shorter ones. It goes by the thread's processor time, so that a busy machine makes no run give up. That clock
-is slow to read: most runs end before it is started, and the others read it only when their time may be over.
+is slow to read, so it is read only when the coarse clock has moved, which most runs never see.
 """
 from libc.stdint cimport uint64_t
 
-from ..storage.platform cimport monotonic_ns
+from ..storage.platform cimport coarse_unix_ms
 
 from decimal import Decimal
 from time import thread_time_ns
@@ -15,18 +15,17 @@ from ..values.giving_up import WouldBlock
 
 cdef extern from *:
     """
-    typedef struct { int is_on; uint64_t look_ns, deadline_ns; void *journal; } WorkLimit;
+    typedef struct { int is_on; uint64_t looked_ms, deadline_ns; void *journal; } WorkLimit;
     static __thread WorkLimit phantomdb_work_limit;
     """
     ctypedef struct WorkLimit:
         bint is_on
-        uint64_t look_ns             # on the monotonic clock: its time is not over before; 0: no function was called
+        uint64_t looked_ms           # on the coarse clock; 0: no function was called
         uint64_t deadline_ns         # in processor time; 0: not started
         void *journal                # borrowed from revocably(); NULL: that is not running
     WorkLimit limit "phantomdb_work_limit"
 
 cdef enum:
-    UNTIMED_NS = 2_000_000
     TIMED_NS = 10_000_000
     LENGTH_MAX = 100_000             # characters, bytes and elements of one value
     DIGITS_MAX = 1000                # the time of a numeric grows as their square
@@ -77,7 +76,7 @@ cpdef int require_thread() except -1:
 cdef bint limit_work(bint is_on) noexcept:
     cdef bint was_on = limit.is_on
     if not was_on:
-        limit.look_ns = limit.deadline_ns = 0
+        limit.looked_ms = limit.deadline_ns = 0
     limit.is_on = is_on
     return was_on
 
@@ -89,17 +88,14 @@ cdef object admitted(object value):
 
 
 cdef bint is_time_over() except -1:
-    cdef uint64_t now_ns = monotonic_ns(), used_ns
-    if not limit.look_ns:
-        limit.look_ns = now_ns + UNTIMED_NS
-    elif now_ns > limit.look_ns:
-        used_ns = thread_time_ns()
-        if not limit.deadline_ns:
-            limit.deadline_ns = used_ns + TIMED_NS
-        if used_ns > limit.deadline_ns:
-            return True
-        limit.look_ns = now_ns + (limit.deadline_ns - used_ns)
-    return False
+    cdef uint64_t looked_ms = limit.looked_ms, used_ns
+    limit.looked_ms = coarse_unix_ms()
+    if not looked_ms or limit.looked_ms == looked_ms:
+        return False
+    used_ns = thread_time_ns()
+    if not limit.deadline_ns:
+        limit.deadline_ns = used_ns + TIMED_NS
+    return used_ns > limit.deadline_ns
 
 
 cdef Py_ssize_t length_of(object value, int depth) except -1:
@@ -111,7 +107,7 @@ cdef Py_ssize_t length_of(object value, int depth) except -1:
         return LENGTH_MAX + 1
     if isinstance(value, (list, tuple)):
         for item in value:
-            length += length_of(item, depth + 1)
+            length += 1 if type(item) is int else length_of(item, depth + 1)
             if length > LENGTH_MAX:
                 break
     return length

@@ -74,7 +74,7 @@ cdef tuple KIND_NAMES = ("None", "bool", "int", "float", "decimal.Decimal", "str
 cdef object _Decimal = _decimal.Decimal
 cdef object _UUID = None                         # imported on first use, because that is slow
 cdef object _unknown_safety = None
-cdef object _new = object.__new__
+cdef object _new = object.__new__, _new_tuple = tuple.__new__
 cdef object _Interval = None                     # core/values sets these
 cdef object _json_null = None
 cdef object _infinite = None
@@ -449,7 +449,7 @@ cdef object scalar_to_python(int kind, const char *p, size_t size):
         checked(span_get(p, size, &span))
         if _Interval is None:
             raise TypeError("no class of intervals has been registered")
-        return _Interval(span.months, span.days, span.microseconds)
+        return _new_tuple(_Interval, (span.months, span.days, span.microseconds))
     if kind == VALUE_UUID:
         return get_uuid(p, size)
     if VALUE_OBJECT_ID <= kind <= VALUE_CODE:

@@ -22,9 +22,8 @@ trusted: every length and range is checked, and damage gives a status, never an 
 """
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
-from libc.stdio cimport snprintf
 from libc.stdlib cimport malloc, realloc
-from libc.string cimport memcpy, memmove
+from libc.string cimport memcpy, memmove, strlen
 
 from ..storage.budget cimport budget_admits
 from ..storage.platform cimport get_u64, put_u32, put_u64
@@ -410,37 +409,54 @@ cdef int moment_get(int kind, const char *p, size_t size, int64_t *out) noexcept
     return damaged("a date or time is out of range")
 
 
+cdef char *put_digits(char *at, char before, uint64_t number, int least) noexcept nogil:
+    """Writes `before`, unless it is 0, and at least so many digits. Returns their end. snprintf() takes 20 times as
+    long."""
+    cdef int count = 1, i
+    cdef uint64_t rest = number // 10
+    while rest or count < least:
+        rest, count = rest // 10, count + 1
+    at[0] = before
+    at += before != 0
+    for i in range(count):
+        at[count - 1 - i], number = 48 + number % 10, number // 10
+    return at + count
+
+
 cdef int clock_text(int64_t microseconds, Buffer *out) noexcept nogil:
     """hh:mm:ss, with a fraction that has no trailing zeros; more than 24 hours are fine."""
     cdef char text[48]
     cdef int64_t seconds = microseconds // 1000000
-    cdef int fraction = <int> (microseconds % 1000000)
-    cdef int length = snprintf(text, sizeof(text), "%02lld:%02d:%02d", <long long> (seconds // 3600),
-                               <int> (seconds // 60 % 60), <int> (seconds % 60))
-    if fraction:
-        length += snprintf(text + length, sizeof(text) - length, ".%06d", fraction)
-        while text[length - 1] == 48:
-            length -= 1
-    return buffer_append(out, text, length)
+    cdef char *end = put_digits(put_digits(text, 0, seconds // 3600, 2), c':', seconds // 60 % 60, 2)
+    end = put_digits(end, c':', seconds % 60, 2)
+    if microseconds % 1000000:
+        end = put_digits(end, c'.', microseconds % 1000000, 6)
+        while (end - 1)[0] == 48:
+            end -= 1
+    return buffer_append(out, text, end - text)
 
 
 cdef int interval_text(const char *p, size_t size, Buffer *out) noexcept nogil:
     """As core/values Interval.__str__."""
     cdef Span span
     cdef char text[128]
-    cdef const char **unit = [b"year", b"mon", b"day"]
+    cdef const char **unit = [b" years", b" mons", b" days"]
     cdef int64_t counts[3]
     cdef bint is_after_negative = False
-    cdef int length = 0, i
+    cdef char sign
+    cdef int length = 0, letters, i
     cdef int status = span_get(p, size, &span)
     if status < 0:
         return status
     counts[0], counts[1], counts[2] = span.months // 12, span.months % 12, span.days     # towards zero
     for i in range(3):
         if counts[i]:
-            length += snprintf(text + length, sizeof(text) - length, "%s%lld %s%s ",
-                               b"+" if is_after_negative and counts[i] > 0 else b"", <long long> counts[i], unit[i],
-                               b"s" if counts[i] != 1 else b"")
+            sign = c'-' if counts[i] < 0 else c'+' if is_after_negative else 0
+            length = put_digits(text + length, sign, -counts[i] if counts[i] < 0 else counts[i], 1) - text
+            letters = strlen(unit[i]) - (counts[i] == 1)
+            memcpy(text + length, unit[i], letters)
+            text[length + letters] = c' '
+            length += letters + 1
             is_after_negative = counts[i] < 0
     if span.microseconds == 0 and length:
         return buffer_append(out, text, length - 1)
@@ -493,7 +509,7 @@ cdef int moment_text(int kind, const char *p, size_t size, Buffer *out) noexcept
     if kind != VALUE_DATE:
         days = value // DAY_MICROSECONDS - (value % DAY_MICROSECONDS < 0)
     civil_from_days(days, &civil)
-    snprintf(text, sizeof(text), "%04d-%02d-%02d", civil.year, civil.month, civil.day)
+    put_digits(put_digits(put_digits(text, 0, civil.year, 4), c'-', civil.month, 2), c'-', civil.day, 2)
     status = buffer_append(out, text, 10)
     if kind == VALUE_DATE or status < 0:
         return status

@@ -1,6 +1,6 @@
 """Conversion between zones, sums, and the ISO text. A result beyond the years 1 to 9999 raises OverflowError."""
 
-from datetime import date, datetime, tzinfo
+from datetime import date, datetime, time, tzinfo
 from typing import TypeVar
 
 _Date = TypeVar("_Date", bound=date)
@@ -11,6 +11,7 @@ def is_infinite(value: date) -> bool:
 def moved(value: _Date, microseconds: int) -> _Date: ...
 def microseconds_between(start: datetime, end: datetime) -> int: ...
 def write_date(value: date) -> str: ...
+def write_time(value: time) -> str: ...
 def write_timestamp(value: datetime, zone: tzinfo | None = None, is_for_json: bool = False) -> str:
     """With a zone: its local time and offset. JSON has a T before the time, and always the minutes of the offset."""
 

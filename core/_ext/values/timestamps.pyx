@@ -4,7 +4,7 @@ datetime's own replace(), astimezone() and timedelta() take microseconds to read
 """
 from cpython.datetime cimport (date, datetime, datetime_day, datetime_hour, datetime_microsecond, datetime_minute,
                                datetime_month, datetime_new, datetime_second, datetime_tzinfo, datetime_year, get_utc,
-                               import_datetime, timedelta, timedelta_days, timedelta_microseconds, timedelta_new,
+                               import_datetime, time, timedelta, timedelta_days, timedelta_microseconds, timedelta_new,
                                timedelta_seconds)
 from cpython.unicode cimport PyUnicode_DecodeASCII
 
@@ -122,6 +122,12 @@ cdef char *iso_with_zone(char *at, value, zone) except NULL:
 def write_date(date value not None):
     cdef char text[TIMESTAMP_BYTES]
     return str(value) if is_infinite(value) else PyUnicode_DecodeASCII(text, iso_date(text, value) - text, NULL)
+
+
+def write_time(time value not None):
+    cdef char text[TIMESTAMP_BYTES]
+    cdef char *end = iso_clock(text, (value.hour * 60 + value.minute) * 60 + value.second, value.microsecond)
+    return PyUnicode_DecodeASCII(text + 1, end - text - 1, NULL)
 
 
 def write_timestamp(datetime value not None, zone=None, bint is_for_json=False):

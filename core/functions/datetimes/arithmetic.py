@@ -1,20 +1,12 @@
-"""Arithmetic of intervals and periods, as PostgreSQL does it. That of timestamps is in _ext/kernels/dates.pyx.
-
-    1 month * 1.5 = 1 month 15 days     a fraction of a month goes to days, a fraction of a day to the clock
-
-Timestamps are Python's, years 1 to 9999; a result outside of them raises DatetimeOutOfRange.
-"""
+"""justify_*() of intervals and OVERLAPS of periods, as PostgreSQL has them. Arithmetic is in _ext/kernels/dates.pyx."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
 from datetime import UTC, datetime, time, timedelta
-from operator import mul, truediv
 from typing import TypeVar
 
-from phantomdb.core._ext.values.timestamps import is_infinite, microseconds_between, moved
-from phantomdb.core.errors.statements import DatetimeOutOfRange, DivisionByZero, FeatureNotSupported
+from phantomdb.core._ext.kernels.dates import interval
 from phantomdb.core.values import Interval
 from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY
 
@@ -25,80 +17,9 @@ EPOCH = datetime(1970, 1, 1)
 EPOCH_UTC = EPOCH.replace(tzinfo=UTC)
 DAYS_PER_MONTH = 30  # for results that need an interval's months as days
 SECONDS_PER_DAY = 86_400
-_MAX_INT32, _MAX_INT64 = (1 << 31) - 1, (1 << 63) - 1
-
-
-def interval(months: int, days: int, microseconds: int) -> Interval:
-    """Makes an interval. Raises DatetimeOutOfRange for more than 32 bits of months or days, or 64 of microseconds."""
-    if abs(months) > _MAX_INT32 or abs(days) > _MAX_INT32 or abs(microseconds) > _MAX_INT64:
-        raise DatetimeOutOfRange("interval out of range")
-    return Interval(months, days, microseconds)
-
-
-# ---- timestamps and intervals
-
-
-def _add_clock(timestamp: datetime, microseconds: int) -> datetime:
-    try:
-        return moved(timestamp, microseconds)
-    except OverflowError:
-        raise DatetimeOutOfRange("timestamp out of range") from None
-
-
-def date_bin(stride: Interval, timestamp: datetime, origin: datetime) -> datetime:
-    """The start of the bin that `timestamp` is in; bins are `stride` long and one begins at `origin`."""
-    if stride.months:
-        raise FeatureNotSupported("timestamps cannot be binned into intervals containing months or years")
-    step = stride.days * MICROSECONDS_PER_DAY + stride.microseconds
-    if step <= 0:
-        raise DatetimeOutOfRange("stride must be greater than zero")
-    if is_infinite(timestamp):
-        return timestamp
-    distance = microseconds_between(origin, timestamp)
-    return _add_clock(origin, distance - distance % step)
 
 
 # ---- intervals
-
-
-def negate(span: Interval) -> Interval:
-    return interval(-span.months, -span.days, -span.microseconds)
-
-
-def sum_of(a: Interval, b: Interval) -> Interval:
-    return interval(a.months + b.months, a.days + b.days, a.microseconds + b.microseconds)
-
-
-def multiply(span: Interval, factor: float) -> Interval:
-    return _scaled(span, mul, factor)
-
-
-def divide(span: Interval, divisor: float) -> Interval:
-    if divisor == 0:
-        raise DivisionByZero
-    return _scaled(span, truediv, divisor)
-
-
-def _to_microsecond(number: float) -> float:
-    return round(number * 1e6) / 1e6
-
-
-def _scaled(span: Interval, scale: Callable[[float, float], float], number: float) -> Interval:
-    """Scales each part; a fraction of a month goes to the days, a fraction of a day to the clock. Like PostgreSQL, this
-    computes with floats."""
-    try:
-        months_exact, days_exact = scale(float(span.months), number), scale(float(span.days), number)
-        months, days, clock = int(months_exact), int(days_exact), scale(float(span.microseconds), number)
-        if months == months_exact and days == days_exact:
-            return interval(months, days, round(clock))
-        rest_days = _to_microsecond((months_exact - months) * DAYS_PER_MONTH)
-        rest_seconds = _to_microsecond((days_exact - days + rest_days - int(rest_days)) * SECONDS_PER_DAY)
-        if abs(rest_seconds) >= SECONDS_PER_DAY:
-            carried = int(rest_seconds / SECONDS_PER_DAY)
-            days, rest_seconds = days + carried, rest_seconds - carried * SECONDS_PER_DAY
-        return interval(months, days + int(rest_days), round(clock + rest_seconds * MICROSECONDS_PER_SECOND))
-    except (OverflowError, ValueError):  # infinity, NaN
-        raise DatetimeOutOfRange("interval out of range") from None
 
 
 def _carried(large: int, small: int, per_large: int) -> tuple[int, int]:

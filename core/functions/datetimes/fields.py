@@ -7,13 +7,9 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from phantomdb.core._ext.kernels.dates import UNITS, missing_unit, truncate
+from phantomdb.core._ext.kernels.dates import UNITS, interval, missing_unit, truncate
 from phantomdb.core.functions.datetimes import zones
-from phantomdb.core.functions.datetimes.arithmetic import (
-    MICROSECONDS_PER_HOUR,
-    MICROSECONDS_PER_SECOND,
-    interval,
-)
+from phantomdb.core.functions.datetimes.arithmetic import MICROSECONDS_PER_HOUR, MICROSECONDS_PER_SECOND
 from phantomdb.core.values import DATE, INTERVAL, Interval, Type
 
 JULIAN_DAY_OF_ORDINAL_0 = 1_721_425

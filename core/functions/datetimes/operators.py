@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from datetime import UTC, date, datetime, time, tzinfo
+from datetime import date, datetime, time, tzinfo
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from phantomdb.core import context
 from phantomdb.core._ext.kernels import dates
 from phantomdb.core._ext.kernels.dates import to_local
-from phantomdb.core._ext.values.timestamps import is_infinite, moved
+from phantomdb.core._ext.kernels.numerics import KERNELS, NumericSource
+from phantomdb.core._ext.values.timestamps import is_infinite
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.core.functions.datetimes import arithmetic, duckdb_sql, fields, formatting, parsing, zones
 from phantomdb.core.functions.numbers import formats
@@ -39,7 +40,7 @@ from phantomdb.core.values import (
     Type,
 )
 from phantomdb.core.values import digits as cast_digits
-from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, clock_of, local_bound, read_timestamptz, time_of
+from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, clock_of, local_bound, time_of
 from phantomdb.core.values.ordering import equal_intervals
 
 if TYPE_CHECKING:
@@ -49,7 +50,6 @@ T = TypeVar("T")
 U = TypeVar("U")
 
 IMMUTABLE, STABLE, VOLATILE = Volatility.IMMUTABLE, Volatility.STABLE, Volatility.VOLATILE
-_YEAR_2000 = datetime(2000, 1, 1, tzinfo=UTC)
 _MICROSECONDS_PER_SECOND = arithmetic.MICROSECONDS_PER_SECOND
 
 
@@ -129,7 +129,7 @@ _scalar(
     "+",
     (INTERVAL, INTERVAL),
     INTERVAL,
-    arithmetic.sum_of,
+    dates.sum_of,
     duckdb_sql.spans("+"),
     summary="the sum of two intervals, part by part",
 )
@@ -171,7 +171,7 @@ for _left, _right, _result, _python, _duckdb_sql, _volatility in (
         "to_microseconds(epoch_us({0}) - epoch_us({1}))",
         IMMUTABLE,
     ),
-    (TIME, INTERVAL, TIME, lambda t, i: _move_clock(t, arithmetic.negate(i)), None, IMMUTABLE),
+    (TIME, INTERVAL, TIME, lambda t, i: _move_clock(t, dates.negate(i)), None, IMMUTABLE),
 ):
     _scalar(
         "-",
@@ -187,7 +187,7 @@ _scalar(
     "-",
     (INTERVAL, INTERVAL),
     INTERVAL,
-    lambda a, b: arithmetic.sum_of(a, arithmetic.negate(b)),
+    lambda a, b: dates.sum_of(a, dates.negate(b)),
     duckdb_sql.spans("-"),
     summary="the difference of two intervals, part by part",
 )
@@ -195,7 +195,7 @@ _scalar(
     "negate",
     (INTERVAL,),
     INTERVAL,
-    arithmetic.negate,
+    dates.negate,
     duckdb_sql.negated_span,
     summary="the opposite interval",
     is_internal=True,
@@ -205,7 +205,7 @@ _scalar(
     "*",
     (INTERVAL, DOUBLE),
     INTERVAL,
-    arithmetic.multiply,
+    dates.multiply,
     duckdb_sql.multiplied_span(0),
     summary="the interval multiplied by a number",
 )
@@ -213,11 +213,11 @@ _scalar(
     "*",
     (DOUBLE, INTERVAL),
     INTERVAL,
-    _swapped(arithmetic.multiply),
+    _swapped(dates.multiply),
     duckdb_sql.multiplied_span(1),
     summary="the interval multiplied by a number",
 )
-_scalar("/", (INTERVAL, DOUBLE), INTERVAL, arithmetic.divide, summary="the interval divided by a number")
+_scalar("/", (INTERVAL, DOUBLE), INTERVAL, dates.divide, summary="the interval divided by a number")
 
 
 # ---- fields
@@ -236,7 +236,7 @@ for _type, _python, _volatility in _EXTRACT:
         "extract",
         (TEXT, _type),
         NUMERIC,
-        _python,
+        NumericSource(_python, KERNELS["numeric"]),
         duckdb_sql.extracted,
         _volatility,
         summary="a field of a timestamp or interval",
@@ -247,7 +247,7 @@ for _type, _python, _volatility in _EXTRACT:
             "date_part",
             (TEXT, _type),
             DOUBLE,
-            partial(dates.date_part, _python),
+            NumericSource(_python, KERNELS["float8"]),
             duckdb_sql.extracted,
             _volatility,
             summary="extract() as a float",
@@ -257,7 +257,7 @@ _scalar(
     "date_part",
     (TEXT, DATE),
     DOUBLE,
-    partial(dates.date_part, lambda field, day: dates.extract(field, dates.midnight(day))),
+    NumericSource(lambda field, day: dates.extract(field, dates.midnight(day)), KERNELS["float8"]),
     duckdb_sql.extracted,
     summary="extract() as a float",
     is_linear=True,
@@ -299,7 +299,7 @@ for _type in (TIMESTAMP, TIMESTAMPTZ):
         "date_bin",
         (INTERVAL, _type, _type),
         _type,
-        arithmetic.date_bin,
+        dates.date_bin,
         duckdb_sql.binned,
         summary="the start of the bin that the timestamp is in; bins begin at the third argument",
     )
@@ -403,7 +403,7 @@ def _make_interval(
     if not math.isfinite(seconds * _MICROSECONDS_PER_SECOND):
         raise DatetimeOutOfRange("interval out of range")
     clock = (hours * 60 + minutes) * 60 * _MICROSECONDS_PER_SECOND + round(seconds * _MICROSECONDS_PER_SECOND)
-    return arithmetic.interval(years * 12 + months, weeks * 7 + days, clock)
+    return dates.interval(years * 12 + months, weeks * 7 + days, clock)
 
 
 _scalar(
@@ -479,19 +479,6 @@ def _constructor_zone(name: str) -> tzinfo:
     return zones.zone_of(name)
 
 
-def _from_epoch(seconds: float) -> datetime:
-    if math.isnan(seconds):
-        raise DatetimeOutOfRange("timestamp cannot be NaN")
-    if math.isinf(seconds):
-        return read_timestamptz("infinity" if seconds > 0 else "-infinity")
-    try:
-        # PostgreSQL counts from 2000, which decides how the last digit is rounded
-        microseconds = round((seconds - 946_684_800) * 1e6)
-        return moved(_YEAR_2000, microseconds)
-    except OverflowError:
-        raise DatetimeOutOfRange(f'timestamp out of range: "{seconds:g}"') from None
-
-
 _NUMBERS = (INT, INT, INT, INT, INT, DOUBLE)
 _scalar("make_date", (INT, INT, INT), DATE, _make_date, duckdb_sql.MADE_DATE, summary="a date from year, month, day")
 _scalar("make_time", (INT, INT, DOUBLE), TIME, _make_time, summary="a time from hour, minute, seconds")
@@ -508,7 +495,7 @@ _scalar(
     "to_timestamp",
     (DOUBLE,),
     TIMESTAMPTZ,
-    _from_epoch,
+    dates.from_epoch,
     duckdb_sql.FROM_EPOCH,
     summary="the timestamp n seconds after 1970 began",
     is_stable_in_postgresql=True,

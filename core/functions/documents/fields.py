@@ -10,6 +10,7 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any, TypeVar, cast
 
+from phantomdb.core._ext.kernels.collections import has_all, has_any
 from phantomdb.core.errors.statements import DatatypeMismatch, NullValueNotAllowed, NumericValueOutOfRange
 from phantomdb.core.functions import long_arrays
 from phantomdb.core.functions.duckdb_sql import fast
@@ -110,14 +111,16 @@ def _element_key(value: object) -> object:
 
 def _has_elements(test: Callable[..., bool]) -> Callable[[object, list[object]], bool]:
     """A test of an array in a document; any other value has no elements."""
-    return lambda value, wanted: isinstance(value, list) and test(value, wanted, _element_key, is_null_equal=True)
+    return lambda value, wanted: (
+        isinstance(value, list) and test(long_arrays.indexed, _element_key, True, value, wanted)
+    )
 
 
 scalar(
     "has all elements",
     (ANY, Like.ARRAY),
     BOOL,
-    _has_elements(long_arrays.has_all),
+    _has_elements(has_all),
     summary="whether an array of a document has all elements",
     operation=Operation.HAS_ALL_ELEMENTS,
     is_internal=True,
@@ -127,7 +130,7 @@ scalar(
     "has any element",
     (ANY, Like.ARRAY),
     BOOL,
-    _has_elements(long_arrays.has_any),
+    _has_elements(has_any),
     summary="whether an array of a document has at least one of the elements",
     operation=Operation.HAS_ANY_ELEMENT,
     is_internal=True,

@@ -365,18 +365,18 @@ _register(
     ("#-", "jsonb_delete_path"),
     (JSON, TEXTS),
     JSON,
-    documents.without_path,
+    kernels.without_path,
     None,
     "the document without the value at a path",
 )
 
 
 def _set(document: object, path: list[str | None], value: object, creates: bool = True) -> object:
-    return documents.with_path(document, path, value, "set" if creates else "replace")
+    return kernels.with_path(document, path, value, "set" if creates else "replace")
 
 
 def _insert(document: object, path: list[str | None], value: object, is_after: bool = False) -> object:
-    return documents.with_path(document, path, value, "after" if is_after else "before")
+    return kernels.with_path(document, path, value, "after" if is_after else "before")
 
 
 def _set_lax(
@@ -396,7 +396,7 @@ def _set_lax(
         case "use_json_null":
             return _set(document, path, outer(None), creates)
         case "delete_key":
-            return documents.without_path(document, path)
+            return kernels.without_path(document, path)
         case "return_target":
             return document
         case "raise_exception":
@@ -427,9 +427,7 @@ _register(
     "the document with a value inserted at a path",
     optional=1,
 )
-_register(
-    "jsonb_strip_nulls", (JSON,), JSON, documents.without_nulls, None, "the document without fields that are null"
-)
+_register("jsonb_strip_nulls", (JSON,), JSON, kernels.without_nulls, None, "the document without fields that are null")
 _register("jsonb_pretty", (JSON,), TEXT, documents.pretty, None, "the document as indented text")
 
 

@@ -286,10 +286,6 @@ def float_arithmetic(steps: str, operands: Sequence[float]) -> float:
 # -------------------------------------------------------------------- one number
 
 
-def _numeric_sign(value: Decimal) -> Decimal:
-    return value if value.is_nan() else Decimal((value > 0) - (value < 0))
-
-
 def _float_sign(value: float) -> float:
     return float((value > 0) - (value < 0))
 
@@ -370,7 +366,7 @@ for _type in (REAL, DOUBLE):
         scalar(_name, (_type,), _type, abs, "abs({0})", "absolute value")
 
 scalar("sign", (DOUBLE,), DOUBLE, _float_sign, fast("NOT isnan({0})", "CAST(sign({0}) AS DOUBLE)"), "-1, 0 or 1")
-scalar("sign", (NUMERIC,), NUMERIC, _numeric_sign, "CAST(sign({0}) AS DECIMAL(38,16))", "-1, 0 or 1")
+scalar("sign", (NUMERIC,), NUMERIC, KERNELS["sign"], "CAST(sign({0}) AS DECIMAL(38,16))", "-1, 0 or 1")
 
 
 def _whole_sql(template: str) -> DuckDBSql:
@@ -609,16 +605,12 @@ def _float_log(function: Callable[[float], float]) -> Callable[[float], float]:
     return compute
 
 
-def _cube_root(value: float) -> float:
-    return math.cbrt(value)
-
-
 _POSITIVE = "{0} > 0 AND isfinite({0})"
 for _name in ("sqrt", "|/"):
     scalar(_name, (DOUBLE,), DOUBLE, _float_sqrt, fast("{0} >= 0 AND isfinite({0})", "sqrt({0})"), "square root")
 scalar("sqrt", (NUMERIC,), NUMERIC, _numeric_sqrt, None, "square root", digits=Digits.ROUNDED)
 for _name in ("cbrt", "||/"):
-    scalar(_name, (DOUBLE,), DOUBLE, _cube_root, "cbrt({0})", "cube root")
+    scalar(_name, (DOUBLE,), DOUBLE, math.cbrt, "cbrt({0})", "cube root")
 scalar(
     "exp", (DOUBLE,), DOUBLE, _float_exp, fast("{value} > 0 AND isfinite({value})", "exp({0})"), "e raised to the power"
 )

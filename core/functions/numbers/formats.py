@@ -17,7 +17,7 @@ from functools import lru_cache
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core._ext.kernels.numerics import round_half_away
+from phantomdb.core._ext.kernels.numerics import DIGITS_BEFORE_POINT_MAX, cast_to_text, round_half_away
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidTextRepresentation,
@@ -25,6 +25,7 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
 )
 from phantomdb.core.functions.format_patterns import Part, ordinal_suffix, parse
+from phantomdb.core.values import decimal
 from phantomdb.core.values.numbers import EXACT, read_numeric
 
 _UPPER = ", . 0 9 B C D EEEE FM G L MI PL PR RN SG SP S TH V".split()
@@ -58,6 +59,7 @@ class _Template(Struct):
     """A summary of the template."""
 
     parts: tuple[Part, ...]
+    write: Callable[[Decimal], str] = str  # a number, rounded to the places
     before: int = 0  # digits before the point
     after: int = 0  # ... and after it
     shift: int = 0  # digits after V
@@ -92,6 +94,7 @@ def _template(text: str) -> _Template:
             if template.is_scientific:
                 raise _refuse('"EEEE" must be the last pattern used')
             _TAKE.get(part.text.upper(), _take_nothing)(template)
+    template.write = cast_to_text(decimal(DIGITS_BEFORE_POINT_MAX, template.after))
     return template
 
 
@@ -213,7 +216,7 @@ def format_numeric(value: Decimal, text: str) -> str | None:
         return _signed(_scientific(value, template.after))
     if template.has_shift:
         value = EXACT.scaleb(value, template.shift)
-    return _laid_out(text, template.after, f"{round_half_away(value, template.after):f}")
+    return _laid_out(text, template.after, template.write(value))
 
 
 def format_int(value: int, text: str) -> str | None:

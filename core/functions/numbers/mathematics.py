@@ -9,17 +9,16 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core._ext.kernels.numerics import int_in_range, numeric_in_range, scale_of
+from phantomdb.core._ext.kernels.numerics import KERNELS, int_in_range, numeric_in_range, scale_of
 from phantomdb.core.context import current
 from phantomdb.core.errors.statements import (
-    DivisionByZero,
     InvalidWidthBucketArgument,
     NullValueNotAllowed,
     NumericValueOutOfRange,
 )
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX
 from phantomdb.core.functions.duckdb_sql import FINITE, fast
-from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient
+from phantomdb.core.functions.numbers.arithmetic import INTEGERS
 from phantomdb.core.functions.numbers.long_numbers import to_decimal, to_int
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, scalar
@@ -96,14 +95,6 @@ scalar("gcd", (NUMERIC, NUMERIC), NUMERIC, _numeric_gcd, None, "greatest common 
 scalar("lcm", (NUMERIC, NUMERIC), NUMERIC, _numeric_lcm, None, "least common multiple")
 
 
-def _div(a: Decimal, b: Decimal) -> Decimal:
-    if not (a.is_finite() and b.is_finite()):
-        return numeric_quotient(a, b)
-    if not b:
-        raise DivisionByZero
-    return numeric_in_range(EXACT.divide_int(a, b))
-
-
 _LARGEST_FACTORIAL = 32_177  # the factorial of a larger number exceeds numeric
 
 
@@ -138,7 +129,7 @@ scalar(
     "div",
     (NUMERIC, NUMERIC),
     NUMERIC,
-    _div,
+    KERNELS["div"],
     _div_sql,
     "the quotient as a whole number, rounded toward zero",
     digits=Digits.NONE,
@@ -192,7 +183,7 @@ def _bucket(value: Any, low: Any, high: Any, count: int) -> int:
         raise InvalidWidthBucketArgument("count must be greater than zero")
     if value != value or low != low or high != high:
         raise InvalidWidthBucketArgument("operand, lower bound, and upper bound cannot be NaN")
-    if math.inf in (abs(low), abs(high)):
+    if math.isinf(low) or math.isinf(high) if isinstance(low, float) else low.is_infinite() or high.is_infinite():
         raise InvalidWidthBucketArgument("lower and upper bounds must be finite")
     if low == high:
         raise InvalidWidthBucketArgument("lower bound cannot equal upper bound")
@@ -208,8 +199,7 @@ def _bucket(value: Any, low: Any, high: Any, count: int) -> int:
             return int_in_range(count + 1, 32)
     if isinstance(value, float):
         return min(int((value / 2 - low / 2) / (high / 2 - low / 2) * count), count - 1) + 1
-    part, whole = EXACT.multiply(EXACT.subtract(value, low), count), EXACT.subtract(high, low)
-    return int(_div(part, whole)) + 1
+    return int(EXACT.divide_int(EXACT.multiply(EXACT.subtract(value, low), count), EXACT.subtract(high, low))) + 1
 
 
 def _bucket_of(types: Sequence[Type], value: object, bounds: list[object]) -> int:

@@ -11,6 +11,7 @@ from functools import partial
 from typing import TypeVar
 
 from phantomdb.core._ext.kernels.texts import substring, trim
+from phantomdb.core._ext.rows.row_expressions import Staged
 from phantomdb.core.errors.statements import (
     ArraySubscriptError,
     CharacterNotInRepertoire,
@@ -138,8 +139,9 @@ for _bits in (224, 256, 384, 512):
 # -------------------------------------------------------------------- as text
 
 
-def _wrapped(text: str) -> str:
-    return "\n".join(text[start : start + 76] for start in range(0, len(text), 76))
+def _base64(data: bytes) -> str:
+    """In lines of 76 characters."""
+    return (base64.encodebytes(data) if len(data) > base64.MAXBINSIZE else binascii.b2a_base64(data))[:-1].decode()
 
 
 def _escaped(data: bytes) -> str:
@@ -168,7 +170,7 @@ def _unescape(text: str) -> bytes:
 
 _ENCODERS: dict[str, Callable[[bytes], str]] = {
     "hex": bytes.hex,
-    "base64": lambda data: _wrapped(base64.b64encode(data).decode()),
+    "base64": _base64,
     "escape": _escaped,
 }
 _DECODERS: dict[str, Callable[[str], bytes]] = {"hex": _unhex, "base64": _unbase64, "escape": _unescape}
@@ -181,21 +183,22 @@ def _codec_named(table: dict[str, T], name: str) -> T:
     return codec
 
 
-def _codec(name: str) -> str:
-    """Python's name for one of PostgreSQL's encodings."""
+def _codec(name: str) -> tuple[str, str]:
+    """Python's name for one of PostgreSQL's encodings, and the given one."""
     plain = {"sql_ascii": "utf-8", "unicode": "utf-8", "mule_internal": ""}.get(name.lower(), name)
     plain = re.sub(r"^win(\d+)$", r"cp\1", plain, flags=re.IGNORECASE)
     plain = re.sub(r"^latin(\d+)$", r"latin_\1", plain, flags=re.IGNORECASE)
     try:
         "".encode(plain)  # refuses codecs such as hex, which are not for texts
-        return codecs.lookup(plain).name
+        return codecs.lookup(plain).name, name
     except (LookupError, ValueError):
         raise InvalidParameterValue(f'invalid encoding name "{name}"') from None
 
 
-def _convert_from(data: bytes, encoding: str) -> str:
+def _convert_from(data: bytes, names: tuple[str, str]) -> str:
+    codec, encoding = names
     try:
-        text = data.decode(_codec(encoding))
+        text = data.decode(codec)
     except UnicodeDecodeError as error:
         raise CharacterNotInRepertoire(
             f'invalid byte sequence for encoding "{encoding}": 0x{data[error.start : error.start + 1].hex()}'
@@ -205,9 +208,10 @@ def _convert_from(data: bytes, encoding: str) -> str:
     return text
 
 
-def _convert_to(text: str, encoding: str) -> bytes:
+def _convert_to(text: str, names: tuple[str, str]) -> bytes:
+    codec, encoding = names
     try:
-        return text.encode(_codec(encoding))
+        return text.encode(codec)
     except UnicodeEncodeError as error:
         raise CharacterNotInRepertoire(
             f'character "{text[error.start]}" has no equivalent in encoding "{encoding}"'
@@ -238,7 +242,7 @@ scalar(
     "convert_from",
     (BYTES, TEXT),
     TEXT,
-    _convert_from,
+    Staged(_convert_from, _codec),
     None,
     "the text that bytes in an encoding hold",
     is_stable_in_postgresql=True,
@@ -247,7 +251,7 @@ scalar(
     "convert_to",
     (TEXT, TEXT),
     BYTES,
-    _convert_to,
+    Staged(_convert_to, _codec),
     None,
     "the bytes of a text in an encoding",
     is_stable_in_postgresql=True,
@@ -256,7 +260,7 @@ scalar(
     "convert",
     (BYTES, TEXT, TEXT),
     BYTES,
-    lambda data, source, target: _convert_to(_convert_from(data, source), target),
+    lambda data, source, target: _convert_to(_convert_from(data, _codec(source)), _codec(target)),
     None,
     "bytes converted from one encoding to another",
     is_stable_in_postgresql=True,

@@ -18,7 +18,9 @@ import re
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from functools import partial
+from itertools import islice
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.work_limit import require_thread
@@ -106,6 +108,10 @@ class Expression:
         self._untimed = _untimed_length(source, flags) if self._division is None else -1
         self._unchecked = 0  # matches since the last look at the clock
 
+    @property
+    def group_count(self) -> int:
+        return self._compiled.groups
+
     def search(self, text: str, limit: TimeLimit | None = None) -> regex.Match[str] | None:
         """The first match. Raises StatementTooComplex if it takes too long. The limit raises StatementTimeout,
         StatementCancelled and others."""
@@ -114,10 +120,11 @@ class Expression:
         self._unchecked += 1
         if self._unchecked >= _UNCHECKED_MATCHES:  # each may have taken almost _ALONE_SECONDS
             self._check(limit)
+        search = self._compiled.search
         try:
-            return self._compiled.search(text, timeout=_ALONE_SECONDS if len(text) > self._untimed else None)
+            return search(text, timeout=_ALONE_SECONDS) if len(text) > self._untimed else search(text)
         except TimeoutError:
-            return self._longer(text, limit, lambda **limits: self._compiled.search(text, **limits))
+            return self._longer(text, limit, partial(search, text))
 
     def fullmatch(self, text: str, limit: TimeLimit | None = None) -> regex.Match[str] | None:
         """The match of the whole text; errors as of search()."""
@@ -127,30 +134,28 @@ class Expression:
         try:
             return self._compiled.fullmatch(text, timeout=_ALONE_SECONDS if len(text) > self._untimed else None)
         except TimeoutError:
-            return self._longer(text, limit, lambda **limits: self._compiled.fullmatch(text, **limits))
+            return self._longer(text, limit, partial(self._compiled.fullmatch, text))
 
     def matches(
         self, text: str, start: int = 0, count: int | None = None, limit: TimeLimit | None = None
     ) -> list[regex.Match[str]]:
         """The first `count` matches (None: all) from position `start` on; errors as of search()."""
-
-        def find(**limits: Any) -> list[regex.Match[str]]:
-            results, division = [], self._division
-            for match in self._compiled.finditer(text, start, **limits):
-                # a division fails if it looks ahead of the match
-                divided = division and division.fullmatch(text, match.start(), match.end(), **limits)
-                results.append(divided or match)
-                if len(results) == count:
-                    break
-            return results
-
         self._unchecked += 1
         if self._unchecked >= _UNCHECKED_MATCHES:
             self._check(limit)
         try:
-            return find(timeout=_ALONE_SECONDS if len(text) > self._untimed else None)
+            return self._find(text, start, count, _ALONE_SECONDS if len(text) > self._untimed else None)
         except TimeoutError:
-            return self._longer(text, limit, find)
+            return self._longer(text, limit, partial(self._find, text, start, count))
+
+    def _find(
+        self, text: str, start: int, count: int | None, timeout: float | None, concurrent: bool | None = None
+    ) -> list[regex.Match[str]]:
+        found = islice(self._compiled.finditer(text, start, None, False, concurrent, False, timeout), count)
+        if self._division is None:
+            return list(found)
+        divide = partial(self._division.fullmatch, text, timeout=timeout, concurrent=concurrent)
+        return [divide(*match.span()) or match for match in found]  # a division fails if it looks ahead of the match
 
     def _check(self, limit: TimeLimit | None) -> TimeLimit | None:
         self._unchecked = 0

@@ -13,9 +13,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from functools import partial
-from operator import eq, methodcaller
+from operator import eq
 
-from phantomdb.core._ext.kernels.texts import apply_folded, folded, has_part
+from phantomdb.core._ext.kernels.texts import apply_folded, folded, has_end, has_part
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidEscapeSequence,
@@ -60,9 +60,9 @@ def _plain_test(parts: list[list[str | None]]) -> Callable[[str], bool] | None:
         case [str(whole)]:
             return partial(eq, whole)
         case [str(start), ""]:
-            return methodcaller("startswith", start)
+            return partial(has_end, -1, start)
         case ["", str(end)]:
-            return methodcaller("endswith", end)
+            return partial(has_end, 1, end)
         case ["", str(inner), ""]:
             return partial(has_part, inner)
     return None

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from types import EllipsisType
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.kernels.texts import like
+from phantomdb.core._ext.kernels.texts import like, replace_matches, split_at_matches
+from phantomdb.core._ext.rows.row_expressions import Staged
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.duckdb_patterns import like_sql, match_sql, replace_sql, similar_sql, substring_sql
+from phantomdb.core.functions.text.expressions import Expression
+from phantomdb.core.functions.text.pattern_cache import cached
 from phantomdb.core.functions.text.pattern_syntax import (
     LINEAR_PATTERN,
     like_test,
@@ -21,12 +25,13 @@ from phantomdb.core.functions.text.pattern_syntax import (
     similar_substring,
 )
 from phantomdb.core.values import BOOL, INT, TEXT, array
-from phantomdb.core.values.lengths import limited
 
 if TYPE_CHECKING:
     import regex
 
     Match = regex.Match[str]
+
+_Replacing = tuple[Expression, tuple[str | int, ...], int | None]  # the template, and the most matches
 
 # -------------------------------------------------------------------- LIKE
 
@@ -50,6 +55,12 @@ def like_end(pattern: str, escape: str = "\\") -> str | EllipsisType:
     return start[:-1] + chr(0xE000 if last == 0xD800 else last)  # half a surrogate pair is not a character
 
 
+def _compiled_like(is_case_blind: bool, pattern: str, escape: str = "\\") -> tuple[Callable[[str], object], bool]:
+    if is_long := len(pattern) > LINEAR_PATTERN:
+        require_thread()
+    return like_test(pattern, escape, is_case_blind), is_long
+
+
 def _not(function: Callable[..., bool]) -> Callable[..., bool]:
     return lambda *arguments: not function(*arguments)
 
@@ -65,7 +76,7 @@ for _names, _is_case_blind, _summary in (
             _name,
             _arguments,
             BOOL,
-            partial(like, like_test, LINEAR_PATTERN, _is_case_blind, False),
+            Staged(partial(like, False), partial(_compiled_like, _is_case_blind)),
             like_sql(_names[0].upper()),
             _summary,
             optional=len(_arguments) - 2,
@@ -78,7 +89,7 @@ for _names, _is_case_blind, _summary in (
             ("!" if _is_symbol else "not ") + _name,
             _arguments,
             BOOL,
-            partial(like, like_test, LINEAR_PATTERN, _is_case_blind, True),
+            Staged(partial(like, True), partial(_compiled_like, _is_case_blind)),
             like_sql(f"NOT {_names[0].upper()}"),
             "the opposite of " + _name,
             optional=len(_arguments) - 2,
@@ -156,8 +167,11 @@ scalar(
 # -------------------------------------------------------------------- regular expressions
 
 
-def _match(flags: str) -> Callable[[str, str], bool]:
-    return lambda text, pattern: regular_expression(pattern, flags, is_test=True).search(text) is not None
+def _match(flags: str, is_negated: bool) -> Staged:
+    return Staged(
+        lambda text, expression: (expression.search(text) is None) is is_negated,
+        lambda pattern: regular_expression(pattern, flags, is_test=True),
+    )
 
 
 for _symbol, _flags, _summary in (
@@ -168,7 +182,7 @@ for _symbol, _flags, _summary in (
         _symbol,
         (TEXT, TEXT),
         BOOL,
-        _match(_flags),
+        _match(_flags, False),
         match_sql(ignores_case=bool(_flags), is_negated=False),
         _summary,
         operation=Operation.OTHER if _flags else Operation.MATCH,
@@ -180,7 +194,7 @@ for _symbol, _flags, _summary in (
         "!" + _symbol,
         (TEXT, TEXT),
         BOOL,
-        _not(_match(_flags)),
+        _match(_flags, True),
         match_sql(ignores_case=bool(_flags), is_negated=True),
         "the opposite of " + _symbol,
         is_long=True,
@@ -239,67 +253,41 @@ def _regexp_like(text: str, pattern: str, flags: str = "") -> bool:
     return regular_expression(pattern, _flags_without_g("regexp_like", flags), is_test=True).search(text) is not None
 
 
-def _replacement(template: str) -> Callable[[Match], str]:
-    """In `template`, \\1 to \\9 stand for the groups, \\& for the whole match, and \\\\ for a backslash."""
-    if "\\" not in template:
-        return lambda _match: template
-    pieces = re.split(r"(\\[1-9&\\])", template)
-
-    def fill(match: Match) -> str:
-        filled = []
-        for piece in pieces:
-            if len(piece) == 2 and piece[0] == "\\" and piece[1] in "123456789&\\":
-                if piece[1] == "\\":
-                    filled.append("\\")
-                else:
-                    number = 0 if piece[1] == "&" else int(piece[1])
-                    filled.append((match.group(number) or "") if number <= len(match.groups()) else "")
-            else:
-                filled.append(piece)
-        return "".join(filled)
-
-    return fill
+@cached
+def _replacement(template: str, group_count: int) -> tuple[str | int, ...]:
+    """Its texts, and the numbers of its groups: \\1 to \\9, and \\& for the whole match. \\\\ is a backslash."""
+    meanings: dict[str, str | int] = {"\\\\": "\\", "\\&": 0}
+    meanings |= {f"\\{number}": number if number <= group_count else "" for number in range(1, 10)}
+    return tuple([meanings.get(piece, piece) for piece in re.split(r"(\\[1-9&\\])", template) if piece])
 
 
-def _regexp_replace(text: str, pattern: str, replacement: str, flags: str = "") -> str:
+def _replacing(pattern: str, replacement: str, flags: str = "") -> _Replacing:
     if flags[:1].isdigit():
         raise InvalidParameterValue(f'invalid regular expression option: "{flags[0]}"')
-    matches = regular_expression(pattern, flags).matches(text, count=None if "g" in flags else 1)
-    return _replaced(text, matches, _replacement(replacement))
+    expression = regular_expression(pattern, flags)
+    return expression, _replacement(replacement, expression.group_count), None if "g" in flags else 1
 
 
-def _replaced(text: str, matches: Sequence[Match], fill: Callable[[Match], str]) -> str:
-    pieces: list[str] = []
-    last = length = 0
-    for match in matches:
-        pieces += text[last : match.start()], fill(match)
-        length = limited(length + len(pieces[-2]) + len(pieces[-1]))
-        last = match.end()
-    return "".join((*pieces, text[last:]))
+def _regexp_replace(text: str, replacing: _Replacing) -> str:
+    expression, template, count = replacing
+    return replace_matches(text, expression.matches(text, 0, count), template)
 
 
 def _regexp_replace_from(text: str, pattern: str, replacement: str, start: int, n: int = 1, flags: str = "") -> str:
     _positive("start", start)
     _positive("n", n, 0)
-    head, tail = text[: start - 1], text[start - 1 :]
-    matches = regular_expression(pattern, flags).matches(tail, count=n or None)
-    return head + _replaced(tail, matches if n == 0 else matches[n - 1 :], _replacement(replacement))
+    head, tail, expression = text[: start - 1], text[start - 1 :], regular_expression(pattern, flags)
+    matches = expression.matches(tail, count=n or None)[max(n - 1, 0) :]
+    return head + replace_matches(tail, matches, _replacement(replacement, expression.group_count))
 
 
-def split_by(text: str, pattern: str, flags: str = "") -> list[str]:
-    """The parts of the text between the matches. An empty match at the end of the text, or right after another match,
-    does not count."""
-    parts, last = [], 0
-    for match in regular_expression(pattern, flags).matches(text):
-        if match.end() == match.start() and match.start() in (last, len(text)):
-            continue
-        parts.append(text[last : match.start()])
-        last = match.end()
-    return [*parts, text[last:]]
+def split_by(text: str, expression: Expression) -> list[str]:
+    """The parts of the text between the matches."""
+    return split_at_matches(text, expression.matches(text))
 
 
 def _regexp_split_to_array(text: str, pattern: str, flags: str = "") -> list[str]:
-    return split_by(text, pattern, _flags_without_g("regexp_split_to_array", flags))
+    return split_by(text, regular_expression(pattern, _flags_without_g("regexp_split_to_array", flags)))
 
 
 def _regexp_substr(text: str, pattern: str, start: int = 1, n: int = 1, flags: str = "", group: int = 0) -> str | None:
@@ -310,9 +298,9 @@ def _regexp_substr(text: str, pattern: str, start: int = 1, n: int = 1, flags: s
     return None if match is None or group > len(match.groups()) else match.group(group)
 
 
-def _substring_by(text: str, pattern: str) -> str | None:
-    match = regular_expression(pattern).search(text)
-    return None if match is None else match.group(1 if match.groups() else 0)
+def _substring_by(text: str, expression: Expression) -> str | None:
+    match = expression.search(text)
+    return None if match is None else match[1 if expression.group_count else 0]
 
 
 def _substring_similar(text: str, pattern: str, escape: str) -> str | None:
@@ -368,7 +356,7 @@ scalar(
     "regexp_replace",
     (TEXT, TEXT, TEXT, TEXT),
     TEXT,
-    _regexp_replace,
+    Staged(_regexp_replace, _replacing),
     replace_sql,
     "the text with the first match replaced; with flag g, all matches",
     optional=1,
@@ -412,7 +400,7 @@ scalar(
     "substring",
     (TEXT, TEXT),
     TEXT,
-    _substring_by,
+    Staged(_substring_by, regular_expression),
     substring_sql,
     "the first match, or its first group",
     is_long=True,

@@ -42,7 +42,7 @@ KEYWORDS = {
 
 
 def quote_ident(name: str) -> str:
-    if re.fullmatch(r"[a-z_][a-z0-9_]*", name) and name not in KEYWORDS:
+    if name.isascii() and name.isidentifier() and name == name.lower() and name not in KEYWORDS:
         return name
     return '"' + name.replace('"', '""') + '"'
 

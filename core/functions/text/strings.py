@@ -10,6 +10,7 @@ from functools import cache, partial
 from typing import Any, AnyStr
 
 from phantomdb.core._ext.kernels import texts
+from phantomdb.core._ext.rows.row_expressions import Staged
 from phantomdb.core.errors.statements import (
     CharacterNotInRepertoire,
     InvalidParameterValue,
@@ -313,11 +314,11 @@ def _repeat(text: str, count: int) -> str:
     return text * count
 
 
-def _translate(text: str, before: str, after: str) -> str:
-    table: dict[int, str] = {}
+def _translation(before: str, after: str) -> dict[int, int | None]:
+    table: dict[int, int | None] = {}
     for index, letter in enumerate(before):
-        table.setdefault(ord(letter), after[index : index + 1])
-    return text.translate(table)
+        table.setdefault(ord(letter), ord(after[index]) if index < len(after) else None)
+    return table
 
 
 scalar(
@@ -341,7 +342,7 @@ scalar(
     "translate",
     (TEXT, TEXT, TEXT),
     TEXT,
-    _translate,
+    Staged(str.translate, _translation),
     "translate({0}, {1}, {2})",
     "the text with each character of the second replaced by that of the third",
 )

@@ -14,6 +14,7 @@ from functools import cache, partial
 from hashlib import blake2b
 from typing import Any
 
+from phantomdb.core._ext.rows.row_expressions import interval_key
 from phantomdb.core.indexes.operator_classes import OperatorClass
 from phantomdb.core.types.keys import part_key
 from phantomdb.core.types.ranges.algebra import FINITE, Bound, Spans, hull, point
@@ -21,7 +22,6 @@ from phantomdb.core.types.ranges.data_types import SpanType, span_type
 from phantomdb.core.values import CIDR, INET, Kind, Type
 from phantomdb.core.values.datetimes import clock_of
 from phantomdb.core.values.infinite import Infinite
-from phantomdb.core.values.ordering import interval_key
 
 Extent = tuple[int, int]  # the first and the last point of an interval
 

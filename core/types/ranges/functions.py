@@ -10,6 +10,7 @@ from functools import partial
 from itertools import product
 from typing import Any
 
+from phantomdb.core._ext.rows.row_expressions import Staged
 from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.errors.statements import InvalidRange, NullValueNotAllowed, SyntaxFailure
 from phantomdb.core.functions.properties import Operation
@@ -59,7 +60,7 @@ def _define(
         first, last, write = readers[arguments[0]], readers[arguments[-1]], writers.get(result, bool)
         if len(arguments) == 1:
             return lambda value: write(compute(first(value)))
-        return lambda one, other: write(compute(first(one), last(other)))
+        return Staged(lambda one, spans: write(compute(first(one), spans)), last)
 
     scalar(name, arguments, result, make, summary=summary, is_made_for_types=True, **more)
 

@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from phantomdb.core._ext.rows.row_expressions import interval_key
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.constraints import IndexDefinition, columns_named, create_index
 from phantomdb.core.catalog.names import for_relation as name_for_relation
@@ -45,7 +46,6 @@ from phantomdb.core.indexes.registry import checked_options, has_index_method
 from phantomdb.core.plans import plan
 from phantomdb.core.values import JSON_TEXT, Kind
 from phantomdb.core.values.intervals import read_interval
-from phantomdb.core.values.ordering import interval_key
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import (
     QualifiedName,

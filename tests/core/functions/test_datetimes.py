@@ -164,7 +164,7 @@ def test_adding_a_difference_inverts_it_and_age_is_antisymmetric(a: datetime, b:
     low, high = min(a, b), max(a, b)
     age = dates.age(high, low)
     assert age.months >= 0 and 0 <= age.days <= 30 and 0 <= age.microseconds < 86_400_000_000
-    assert dates.age(low, high) == arithmetic.negate(age)
+    assert dates.age(low, high) == dates.negate(age)
 
 
 # ---- fields

@@ -10,10 +10,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import phantomdb
+from phantomdb.core._ext.rows.row_expressions import interval_key
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.values import Interval, Kind
-from phantomdb.core.values.ordering import MICROSECONDS_PER_DAY, equal_intervals, interval_key
+from phantomdb.core.values.ordering import MICROSECONDS_PER_DAY, equal_intervals
 
 CODEC = KeyCodec([(int(Kind.INTERVAL), False, False)])
 INT32 = st.one_of(st.integers(-3, 3), st.integers(-1 << 31, (1 << 31) - 1))

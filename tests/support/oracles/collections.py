@@ -192,3 +192,11 @@ def write_texts(items: Sequence[str | None]) -> str:
         return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"' if _MUST_QUOTE.search(text) else text
 
     return "{" + ",".join("NULL" if item is None else write(item) for item in items) + "}"
+
+
+def equal_places(type_: Type, items: Sequence[object], wanted: object) -> list[int]:
+    """Those from 1 of the elements that equal `wanted`, where NULL equals NULL."""
+    if wanted is None:
+        return [at for at, item in enumerate(items, 1) if item is None]
+    key = sort_key(type_.for_equality)
+    return [at for at, item in enumerate(items, 1) if item is not None and key(item) == key(wanted)]

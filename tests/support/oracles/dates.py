@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import calendar
+import math
 from collections.abc import Callable, Mapping
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from decimal import Decimal
+from operator import mul, truediv
 from typing import Any, TypeVar
 
 from phantomdb.core import context
@@ -13,6 +15,7 @@ from phantomdb.core._ext.kernels.dates import UNITS
 from phantomdb.core._ext.values.timestamps import is_infinite, microseconds_between, moved
 from phantomdb.core.errors.statements import (
     DatetimeOutOfRange,
+    DivisionByZero,
     FeatureNotSupported,
     InvalidParameterValue,
     QueryError,
@@ -25,12 +28,90 @@ from phantomdb.core.functions.datetimes.arithmetic import (
     MICROSECONDS_PER_HOUR,
     MICROSECONDS_PER_SECOND,
     SECONDS_PER_DAY,
-    _add_clock,
-    negate,
 )
 from phantomdb.core.functions.datetimes.fields import _MINUTE, JULIAN_DAY_OF_ORDINAL_0, _remainder, _toward_zero
 from phantomdb.core.values import DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, Interval, Type
-from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, clock_of
+from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, clock_of, read_timestamptz
+
+
+def interval(months: int, days: int, microseconds: int) -> Interval:
+    """Makes an interval. Raises DatetimeOutOfRange for more than 32 bits of months or days, or 64 of microseconds."""
+    if abs(months) > 2**31 - 1 or abs(days) > 2**31 - 1 or abs(microseconds) > 2**63 - 1:
+        raise DatetimeOutOfRange("interval out of range")
+    return Interval(months, days, microseconds)
+
+
+def _add_clock(timestamp: datetime, microseconds: int) -> datetime:
+    try:
+        return moved(timestamp, microseconds)
+    except OverflowError:
+        raise DatetimeOutOfRange("timestamp out of range") from None
+
+
+def date_bin(stride: Interval, timestamp: datetime, origin: datetime) -> datetime:
+    """The start of the bin that `timestamp` is in; bins are `stride` long and one begins at `origin`."""
+    if stride.months:
+        raise FeatureNotSupported("timestamps cannot be binned into intervals containing months or years")
+    step = stride.days * MICROSECONDS_PER_DAY + stride.microseconds
+    if step <= 0:
+        raise DatetimeOutOfRange("stride must be greater than zero")
+    if is_infinite(timestamp):
+        return timestamp
+    distance = microseconds_between(origin, timestamp)
+    return _add_clock(origin, distance - distance % step)
+
+
+def negate(span: Interval) -> Interval:
+    return interval(-span.months, -span.days, -span.microseconds)
+
+
+def sum_of(a: Interval, b: Interval) -> Interval:
+    return interval(a.months + b.months, a.days + b.days, a.microseconds + b.microseconds)
+
+
+def multiply(span: Interval, factor: float) -> Interval:
+    return _scaled_span(span, mul, factor)
+
+
+def divide(span: Interval, divisor: float) -> Interval:
+    if divisor == 0:
+        raise DivisionByZero
+    return _scaled_span(span, truediv, divisor)
+
+
+def _to_microsecond(number: float) -> float:
+    return round(number * 1e6) / 1e6
+
+
+def _scaled_span(span: Interval, scale: Callable[[float, float], float], number: float) -> Interval:
+    """Scales each part; a fraction of a month goes to the days, a fraction of a day to the clock. Like PostgreSQL, this
+    computes with floats."""
+    try:
+        months_exact, days_exact = scale(float(span.months), number), scale(float(span.days), number)
+        months, days, clock = int(months_exact), int(days_exact), scale(float(span.microseconds), number)
+        if months == months_exact and days == days_exact:
+            return interval(months, days, round(clock))
+        rest_days = _to_microsecond((months_exact - months) * DAYS_PER_MONTH)
+        rest_seconds = _to_microsecond((days_exact - days + rest_days - int(rest_days)) * SECONDS_PER_DAY)
+        if abs(rest_seconds) >= SECONDS_PER_DAY:
+            carried = int(rest_seconds / SECONDS_PER_DAY)
+            days, rest_seconds = days + carried, rest_seconds - carried * SECONDS_PER_DAY
+        return interval(months, days + int(rest_days), round(clock + rest_seconds * MICROSECONDS_PER_SECOND))
+    except (OverflowError, ValueError):  # infinity, NaN
+        raise DatetimeOutOfRange("interval out of range") from None
+
+
+def from_epoch(seconds: float) -> datetime:
+    if math.isnan(seconds):
+        raise DatetimeOutOfRange("timestamp cannot be NaN")
+    if math.isinf(seconds):
+        return read_timestamptz("infinity" if seconds > 0 else "-infinity")
+    try:
+        # PostgreSQL counts from 2000, which decides how the last digit is rounded
+        microseconds = round((seconds - 946_684_800) * 1e6)
+        return moved(datetime(2000, 1, 1, tzinfo=UTC), microseconds)
+    except OverflowError:
+        raise DatetimeOutOfRange(f'timestamp out of range: "{seconds:g}"') from None
 
 
 def in_utc(local: datetime, zone: tzinfo) -> datetime:

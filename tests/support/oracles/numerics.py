@@ -6,7 +6,7 @@ import re
 from decimal import ROUND_DOWN, Decimal
 from functools import lru_cache
 
-from phantomdb.core._ext.kernels.numerics import DIGITS_BEFORE_POINT_MAX
+from phantomdb.core._ext.kernels.numerics import DIGITS_AFTER_POINT_MAX, DIGITS_BEFORE_POINT_MAX
 from phantomdb.core.errors.statements import (
     DivisionByZero,
     FeatureNotSupported,
@@ -17,10 +17,13 @@ from phantomdb.core.functions.numbers.arithmetic import numeric_root
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.numbers import (
+    _NUMBER_TEXT,
+    _SPECIAL_TEXT,
     EXACT,
     INT_LIMITS,
     NAN,
     WITH_NAN,
+    read_digits,
 )
 
 
@@ -60,6 +63,30 @@ def numeric_in_range(value: Decimal) -> Decimal:
     if value.adjusted() >= DIGITS_BEFORE_POINT_MAX:
         raise NumericValueOutOfRange("value overflows numeric format")
     return value
+
+
+def read_numeric(text: str) -> Decimal:
+    if not _NUMBER_TEXT.fullmatch(text):
+        if _SPECIAL_TEXT.fullmatch(text):
+            return Decimal(text.strip())
+        raise InvalidTextRepresentation(f'invalid input syntax for type numeric: "{text}"')
+    if len(text) < DIGITS_AFTER_POINT_MAX and "e" not in text and "E" not in text:
+        return numeric_in_range(Decimal(text))
+    value = read_digits(text.strip())
+    exponent = value.as_tuple().exponent
+    if value and value.adjusted() >= DIGITS_BEFORE_POINT_MAX:
+        raise NumericValueOutOfRange("value overflows numeric format")
+    assert isinstance(exponent, int)
+    if exponent < -DIGITS_AFTER_POINT_MAX:
+        value = EXACT.quantize(value, Decimal((0, (1,), -DIGITS_AFTER_POINT_MAX)))
+    elif exponent > 0:
+        value = EXACT.quantize(value, Decimal(1)) if value else Decimal(0)
+    return numeric_in_range(value)
+
+
+def numeric_from_float(value: float, bits: int) -> Decimal:
+    """Keeps the digits that a float certainly has: 15, or 6 for a real."""
+    return read_numeric(f"{value:.{6 if bits == 32 else 15}g}")
 
 
 def read_int(text: str, bits: int) -> int:
@@ -145,6 +172,18 @@ def quotient(a: Decimal, b: Decimal, digits: int) -> Decimal:
     if not b:
         raise DivisionByZero
     return numeric_in_range(rounded_quotient(a, b, digits))
+
+
+def sign(value: Decimal) -> Decimal:
+    return value if value.is_nan() else Decimal((value > 0) - (value < 0))
+
+
+def whole_quotient(a: Decimal, b: Decimal) -> Decimal:
+    if not (a.is_finite() and b.is_finite()):
+        return numeric_quotient(a, b)
+    if not b:
+        raise DivisionByZero
+    return numeric_in_range(EXACT.divide_int(a, b))
 
 
 def numeric_remainder(a: Decimal, b: Decimal) -> Decimal:

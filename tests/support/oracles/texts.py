@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from itertools import takewhile
 from typing import AnyStr
@@ -136,3 +137,43 @@ def format_values(writers: Sequence[Callable[[object], str]], template: str | No
         limited(len(result) + len(text))
         result += before + text
     return result + rest
+
+
+def split(text: str | None, separator: str | None, null_text: str | None = None) -> list[str | None] | None:
+    """The pieces of `text`. A separator that is NULL splits it into characters, an empty one not at all."""
+    if text is None:
+        return None
+    if not text:
+        return []
+    pieces = list(text) if separator is None else text.split(separator) if separator else [text]
+    return [None if piece == null_text else piece for piece in pieces]
+
+
+def join_items(
+    write: Callable[[object], str], items: list[object] | None, separator: str | None, null_text: str | None
+) -> str | None:
+    if items is None or separator is None:
+        return None
+    texts = [null_text if item is None else write(item) for item in items]
+    return separator.join(text for text in texts if text is not None)
+
+
+def replace_matches(text: str, matches: Sequence[re.Match[str]], template: tuple[str | int, ...]) -> str:
+    pieces, last = [], 0
+    for match in matches:
+        pieces += (
+            text[last : match.start()],
+            *[match[piece] or "" if isinstance(piece, int) else piece for piece in template],
+        )
+        last = match.end()
+    return "".join((*pieces, text[last:]))
+
+
+def split_at_matches(text: str, matches: Sequence[re.Match[str]]) -> list[str]:
+    parts, last = [], 0
+    for match in matches:
+        if match.end() == match.start() and match.start() in (last, len(text)):
+            continue
+        parts.append(text[last : match.start()])
+        last = match.end()
+    return [*parts, text[last:]]

@@ -11,6 +11,7 @@ import pytest
 
 from phantomdb.core._ext.kernels import collections
 from phantomdb.core._ext.kernels.numerics import NumericExtreme
+from phantomdb.core.functions.long_arrays import indexed
 from phantomdb.core.values import NUMERIC, TEXT, array
 from phantomdb.core.values.casts import to_text
 from phantomdb.core.values.ordering import sort_key
@@ -59,6 +60,21 @@ def test_truth_values_come_and_go(seed, decisive):
             state.add(value)
             assert at < 2 or state.remove(values[at - 2])
         assert kernel.result() is plain.result()
+
+
+def test_elements_are_found_in_short_and_long_arrays(seed):
+    chance = Random(seed)
+    for _ in range(200):
+        type_, values = chance.choice([(NUMERIC, NUMBERS), (TEXT, TEXTS), (array(TEXT), [None, [], ["a"], [None]])])
+        items, others = (chance.choices(chance.sample(values, 3), k=chance.choice([0, 1, 2, 25])) for _ in range(2))
+        key, wanted, is_null_equal = sort_key(type_), chance.choice(values), chance.random() < 0.5
+        places = oracle.equal_places(type_, items, wanted)
+        assert collections.positions(key, items, wanted) == places
+        kept = [item for at, item in enumerate(items, 1) if at not in places]
+        assert repr(collections.without(key, items, wanted)) == repr(kept)
+        found = [(is_null_equal or one is not None) and oracle.equal_places(type_, items, one) for one in others]
+        assert collections.has_all(indexed, key, is_null_equal, items, others) == all(found)
+        assert collections.has_any(indexed, key, is_null_equal, items, others) == any(found)
 
 
 def test_values_are_collected_in_their_order(seed):

@@ -9,7 +9,9 @@ import pytest
 
 from phantomdb.core import context
 from phantomdb.core._ext.kernels import dates
-from phantomdb.core.functions.datetimes.arithmetic import negate
+from phantomdb.core._ext.kernels.numerics import KERNELS, NumericSource
+from phantomdb.core._ext.rows.row_expressions import interval_key
+from phantomdb.core._ext.values.timestamps import write_time
 from phantomdb.core.functions.datetimes.formatting import PATTERNS, formatted
 from phantomdb.core.values import Interval
 from phantomdb.core.values.infinite import infinite
@@ -22,6 +24,7 @@ pytestmark = pytest.mark.seeds(3)
 # The limits of the years, and days on which a zone's clocks or its calendar jump.
 EDGES = ["0001-01-01", "9999-12-31", "2024-03-10", "2024-11-03", "2011-12-30", "2024-02-29", "2021-01-01", "2018-11-04"]
 UNITS = [*dates.UNITS, "DAY", "Epoch", "fortnight"]
+FLOATS = [*map(float, "0 1 -1 0.5 1.5 3 1e300 1e-300 nan inf -inf -62135596800 253402300800 1.0000005".split())]
 
 
 @pytest.fixture(autouse=True, params=["UTC", "America/New_York", "Pacific/Apia", "America/Sao_Paulo", "<+0530>-05:30"])
@@ -54,7 +57,9 @@ def test_arithmetic(seed, zone):
         assert_same(dates.in_utc, oracle.in_utc, a, zone)
         assert_same(dates.add, oracle.add, a, span)
         assert_same(dates.add, oracle.add_to_timestamptz, first, span)
-        assert_same(dates.subtract, lambda value, span: oracle.add_to_timestamptz(value, negate(span)), first, span)
+        assert_same(
+            dates.subtract, lambda value, span: oracle.add_to_timestamptz(value, oracle.negate(span)), first, span
+        )
         assert_same(dates.add, lambda day, span: oracle.add(oracle.midnight(day), span), a.date(), span)
         assert_same(dates.add_days, oracle.add_days, a.date(), span.days)
         assert_same(dates.difference, oracle.difference, a, b)
@@ -64,15 +69,39 @@ def test_arithmetic(seed, zone):
     assert_same(dates.write_interval, str, span._replace(microseconds=-(2**63)))
 
 
+def test_intervals_and_epochs(seed):
+    chance = Random(seed)
+    for _ in range(150):
+        a, b, moment, origin = interval(chance), interval(chance), timestamp(chance), timestamp(chance)
+        number = chance.choice([*FLOATS, *[chance.uniform(-1, 1) * 10 ** chance.randint(-2, 12)] * len(FLOATS)])
+        for name, *arguments in [
+            ("sum_of", a, b),
+            ("negate", a),
+            ("multiply", a, number),
+            ("divide", a, number),
+            ("interval", *[part * chance.choice([1, 2]) for part in a]),
+            ("from_epoch", number),
+            ("date_bin", a._replace(months=chance.choice([0, 0, a.months])), moment, origin),
+            ("date_bin", Interval(0, abs(a.days), 1), moment.replace(tzinfo=UTC), origin.replace(tzinfo=UTC)),
+        ]:
+            assert_same(getattr(dates, name), getattr(oracle, name), *arguments)
+        assert interval_key(a) == (a.months * 30 + a.days) * 86_400_000_000 + a.microseconds
+        assert write_time(moment.time()) == moment.strftime("%H:%M:%S.%f").rstrip("0").rstrip(".")
+
+
 def test_fields(seed):
     chance = Random(seed)
+    extract, extract_time, extract_interval = (
+        NumericSource(function, KERNELS["numeric"])
+        for function in (dates.extract, dates.extract_time, dates.extract_interval)
+    )
     for _ in range(400):
         unit, local = chance.choice(UNITS), timestamp(chance)
-        assert_same(dates.extract, oracle.extract_date, unit, local.date())
-        assert_same(dates.extract, oracle.extract_timestamp, unit, local)
-        assert_same(dates.extract, oracle.extract_timestamptz, unit, local.replace(tzinfo=UTC))
-        assert_same(dates.extract_time, oracle.extract_time, unit, local.time())
-        assert_same(dates.extract_interval, oracle.extract_interval, unit, interval(chance))
+        assert_same(extract, oracle.extract_date, unit, local.date())
+        assert_same(extract, oracle.extract_timestamp, unit, local)
+        assert_same(extract, oracle.extract_timestamptz, unit, local.replace(tzinfo=UTC))
+        assert_same(extract_time, oracle.extract_time, unit, local.time())
+        assert_same(extract_interval, oracle.extract_interval, unit, interval(chance))
         assert_same(dates.truncate, oracle.truncate_timestamp, unit, local)
         assert_same(dates.truncate, oracle.truncate_timestamptz, unit, local.replace(tzinfo=UTC))
 

@@ -18,7 +18,7 @@ from tests.support.oracles.outcomes import assert_same
 pytestmark = pytest.mark.seeds(3)
 
 SCALARS = [None, True, False, 0, 1, 1.0, Decimal("1.00"), 2.5, "a", "b", "1", 'é"', date(2024, 2, 29)]
-STEPS = ["a", "b", "0", "1", "-1", " +1", "1 ", "+", "", "٣", "2147483648", "0" * 21]
+STEPS = ["a", "b", "0", "1", "-1", "-9", " +1", "1 ", "+", "", "٣", "2147483648", "0" * 21]
 
 
 def part(chance: Random, depth: int) -> object:
@@ -53,6 +53,9 @@ def test_operators(seed):
             ("element", one, chance.randint(-3, 3)),
             ("at_path", one, steps),
             ("without_keys", one, steps),
+            ("without_path", one, steps),
+            ("with_path", one, steps, other, chance.choice(["set", "replace", "before", "after"])),
+            ("without_nulls", one),
             ("contains", one, other),
             ("concatenate", one, other),
         ]:

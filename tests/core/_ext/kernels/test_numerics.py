@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import operator
 from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, ROUND_HALF_UP, Decimal
 from functools import partial
@@ -10,11 +11,11 @@ from random import Random
 import pytest
 
 from phantomdb.core._ext.kernels import numerics
-from phantomdb.core._ext.kernels.numerics import KERNELS, NumericCall, NumericComparison, unboxed
+from phantomdb.core._ext.kernels.numerics import KERNELS, NumericCall, NumericComparison, NumericSource, unboxed
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, float_key
 from phantomdb.core.functions.numbers.arithmetic import numeric_root
 from phantomdb.core.values import NUMERIC, decimal
-from phantomdb.core.values.numbers import EXACT, WITH_NAN, float_from_numeric
+from phantomdb.core.values.numbers import EXACT, WITH_NAN, float_from_numeric, read_numeric
 from tests.support.oracles import numerics as oracle
 from tests.support.oracles.outcomes import assert_same, outcome
 
@@ -26,6 +27,7 @@ BINARY = {
     "-": lambda a, b: oracle.numeric_in_range(WITH_NAN.subtract(a, b)),
     "*": lambda a, b: oracle.numeric_in_range(WITH_NAN.multiply(a, b)),
     "/": oracle.numeric_quotient,
+    "div": oracle.whole_quotient,
     "%": oracle.numeric_remainder,
 }
 ROUNDINGS = {"round": ROUND_HALF_UP, "trunc": ROUND_DOWN, "ceil": ROUND_CEILING, "floor": ROUND_FLOOR}
@@ -83,14 +85,52 @@ def test_rounding_and_casts(seed):
         assert_same(KERNELS["round"], lambda a, n: oracle.numeric_in_range(oracle.round_half_away(a, n)), a, places)
         assert_same(KERNELS["trunc"], oracle.cut, a, places)
         assert_same(KERNELS["negate"], lambda a: oracle.numeric_in_range(EXACT.minus(a)), a)
+        assert_same(KERNELS["sign"], oracle.sign, a)
         assert_same(KERNELS["abs"], Decimal.copy_abs, a)
         assert_same(KERNELS["float8"], partial(float_from_numeric, bits=64), a)
         assert_same(numerics.cast_to_integer(bits), partial(oracle.int_from_numeric, bits=bits), a)
         type_ = chance.choice([NUMERIC, decimal(chance.randint(1, 45), chance.choice([0, 2, chance.randint(0, 45)]))])
-        assert_same(numerics.fit_numeric, oracle.fit_numeric, a, type_)
-        assert_same(numerics.write_numeric, oracle.write_numeric, a, type_)
+        assert_same(numerics.cast_to_numeric(type_), lambda a, type_=type_: oracle.fit_numeric(a, type_), a)
+        assert_same(numerics.cast_to_text(type_), partial(oracle.write_numeric, type_=type_), a)
         if a.is_finite():
             assert_same(numerics.first_group, oracle.first_group, a)
+
+
+def test_numerics_are_read_from_texts(seed):
+    chance = Random(seed)
+    odd = [
+        "",
+        " ",
+        "\t\v",
+        "+",
+        "-",
+        ".",
+        "e",
+        "E-",
+        "e+3",
+        "e-40",
+        "e-16384",
+        "e131071",
+        "e9999999999",
+        "0",
+        "_",
+        "\0",
+    ]
+    for _ in range(1000):
+        middle = chance.choice([*[f"{number(chance):f}"] * 4, "5", "0", "", "Inf", "nan", "infinity", "٣", "\u212a"])
+        ends = chance.choices(odd, [20] + [1] * (len(odd) - 1), k=3)
+        assert_same(read_numeric, oracle.read_numeric, f"{ends[0]}{middle}{ends[1]}{ends[2]}")
+
+
+def test_a_float_keeps_its_certain_digits(seed):
+    chance = Random(seed)
+    for _ in range(2000):
+        bits, power = chance.choice([32, 64]), 10.0 ** chance.randint(-7, 17)
+        tie = chance.randrange(10 ** (5 if bits == 32 else 14)) + chance.choice([0.5, 0.25, 0.125])
+        near = math.nextafter(power, chance.choice([0, power, math.inf]))
+        value = chance.choice([-1, 1]) * chance.choice([chance.random() * power, tie, near, float(number(chance))])
+        kernel = NumericSource(numerics.number_in_float, KERNELS["numeric"])
+        assert_same(partial(kernel, bits), partial(oracle.numeric_from_float, bits=bits), value)
 
 
 def test_integers_are_read_and_checked(seed):
@@ -99,7 +139,9 @@ def test_integers_are_read_and_checked(seed):
         bits = chance.choice([16, 32, 64])
         value = chance.choice([-1, 1]) * chance.choice([2 ** (bits - 1), 2**64, 2**128, 7]) + chance.randint(-1, 1)
         assert_same(numerics.int_in_range, oracle.int_in_range, value, bits)
-        ends = chance.choices(["", "", "", "", " ", "\n\t", "+", "-", "00", "_", "\xa0", "٣", "0" * 1000], k=2)
+        ends = chance.choices(
+            ["", "", "", "", " ", "\n\t", "+", "-", "00", ".", "e1", "\0", "_", "\xa0", "٣", "0" * 1000], k=2
+        )
         assert_same(numerics.read_int, oracle.read_int, chance.choice([str(value), "", "5"]).join(ends), bits)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from functools import partial
 from random import Random
 
@@ -51,6 +52,21 @@ def test_parts(seed):
         ends, unwanted = chance.choices([False, True], k=2), other * chance.choice([1, 300])
         assert_same(texts.trim, oracle.trimmed, *ends, one, unwanted)
         assert_same(texts.trim, oracle.trimmed, *ends, one.encode(), unwanted.encode())
+
+
+def test_texts_are_split_and_put_together(seed):
+    chance = Random(seed)
+    for _ in range(400):
+        one, separator, null_text = (chance.choice([None, *[text(chance, most)] * 5]) for most in (8, 1, 1))
+        assert_same(texts.split, oracle.split, one, separator, null_text)
+        items = texts.split(one, "a", "")
+        assert_same(texts.join_items, oracle.join_items, str.upper, items, separator, null_text)
+        one, part = one or "", separator or ""
+        assert (texts.has_end(-1, part, one), texts.has_end(1, part, one)) == (one.startswith(part), one.endswith(part))
+        matches = list(re.finditer(chance.choice(["(a)", "(a)*", "(b)?a", "()", "( |$)"]), one))
+        assert_same(texts.split_at_matches, oracle.split_at_matches, one, matches)
+        template = tuple(chance.choices([0, 1, "", "é"], k=chance.randint(0, 3)))
+        assert_same(texts.replace_matches, oracle.replace_matches, one, matches, template)
 
 
 def test_values_are_joined_and_filled_in(seed):
