@@ -37,6 +37,7 @@ if TYPE_CHECKING:
 
 Rows = TypeVar("Rows", bound=Sized)
 BATCH_ROWS = 1000
+COLUMN_ROWS = 4096  # of a batch of Arrow's columns, whose bytes are known
 PACKED = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma"}  # the compression module for each suffix
 Report = Callable[[int], None]  # rows so far
 
@@ -118,7 +119,7 @@ def _batches(result: RowStream, report: Report) -> Iterator[list[tuple[object, .
 
 
 def _for_writer(result: RowStream, report: Report) -> Iterator[list[tuple[object, ...]] | Columns]:
-    return _batches(result, report) if (parts := unconverted(result, BATCH_ROWS)) is None else _reported(parts, report)
+    return _batches(result, report) if (parts := unconverted(result, COLUMN_ROWS)) is None else _reported(parts, report)
 
 
 def _reported(batches: Iterable[Rows], report: Report) -> Iterator[Rows]:

@@ -63,6 +63,5 @@ class Outgoing(io.RawIOBase):
         return len(row)
 
     def write_rows(self, rows: list[bytes]) -> None:
-        self._output.put_copy_data(rows)
-        self._size += sum(map(len, rows))
+        self._size += self._output.put_copy_data(rows)
         self._output.send_if_large()

@@ -16,8 +16,8 @@ class OutputFields:
     encoding: str
     def __init__(self, host: Host) -> None: ...
     def put(self, data: bytes | bytearray) -> None: ...
-    def put_copy_data(self, bodies: list[bytes]) -> None:
-        """Appends a CopyData for each."""
+    def put_copy_data(self, bodies: list[bytes]) -> int:
+        """Appends a CopyData for each, and returns their bytes."""
     def take(self) -> bytes: ...
     def send_if_large(self) -> None:
         """Waits while the client has much to read. Raises as Host.send()."""

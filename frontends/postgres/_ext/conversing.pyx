@@ -39,6 +39,7 @@ cdef class OutputFields:
     def put_copy_data(self, bodies):
         cdef bytes body
         cdef char *at
+        cdef Py_ssize_t size = 0
         for body in bodies:
             if len(body) > 0x7fffffff - 4:
                 raise OverflowError("a row is too large for a message")
@@ -46,6 +47,8 @@ cdef class OutputFields:
             at[0] = c'd'
             store(at + 1, 4 + len(body), 4)
             memcpy(at + 5, <const char *> body, len(body))
+            size += len(body)
+        return size
 
     def take(self):
         return self.taken()

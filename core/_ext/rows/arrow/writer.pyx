@@ -18,10 +18,10 @@ from ...storage.keys cimport PREFIX_BYTES
 from ...storage.platform cimport get_u64
 from ...storage.status cimport INVALID, NO_OFFSET, checked, fail, raise_status
 from ...values.record cimport value_append, value_to_python
-from ...values.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_POSITIVE, DECIMAL_SCALE_BIAS, Number, UUID_TEXT_BYTES,
-                                VALUE_ARRAY, VALUE_DATE, VALUE_DECIMAL, VALUE_INT, VALUE_TIMESTAMPTZ, VALUE_UUID,
-                                buffer_byte, buffer_free, buffer_init, buffer_reserve, float_append, int_append,
-                                int_get, moment_get, number_append, number_get)
+from ...values.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_POSITIVE, DECIMAL_SCALE_BIAS, Number, UUID_BYTES,
+                                UUID_TEXT_BYTES, VALUE_ARRAY, VALUE_DATE, VALUE_DECIMAL, VALUE_INT, VALUE_TIMESTAMPTZ,
+                                VALUE_UUID, buffer_append, buffer_byte, buffer_free, buffer_init, buffer_reserve,
+                                float_append, int_append, int_get, moment_get, number_append, number_get)
 from .column cimport ArrowArray, ArrowSchema
 from ..packed_pairs cimport PackedPairs
 from ..row_format cimport ColumnIndex, RowFormat, RowValues, row_values_free, row_values_init
@@ -104,39 +104,42 @@ cdef Input *open_inputs(RowFormat form, list capsules, int64_t row_count, RowVal
 cdef int put_decimal(const char *p, int scale, Buffer *out) noexcept nogil:
     cdef int64_t low = <int64_t> get_u64(p), high = <int64_t> get_u64(p + 8)
     cdef char digits[DECIMAL_DIGITS]
-    cdef uint128_t magnitude
-    cdef uint64_t part = 0
+    cdef uint128_t magnitude, rest
+    cdef uint64_t part
     cdef Number number
-    cdef int i
+    cdef int at = DECIMAL_DIGITS, stop
     if high == low >> 63 and -SMALL_DECIMAL < low < SMALL_DECIMAL:
         buffer_byte(out, DECIMAL_SCALE_BIAS + scale)
         return int_append(out, low)
     magnitude = <uint128_t> <uint64_t> high << 64 | <uint64_t> low
     if high < 0:
         magnitude = -magnitude
-    for i in range(DECIMAL_DIGITS - 1, -1, -1):
-        if (DECIMAL_DIGITS - 1 - i) % 18 == 0:              # a division of 128 bits takes long
-            part, magnitude = <uint64_t> (magnitude % SMALL_DECIMAL), magnitude // SMALL_DECIMAL
-        digits[i] = <char> (48 + part % 10)
-        part //= 10
+    while magnitude:                 # in parts, since a division of 128 bits takes long
+        rest = magnitude // SMALL_DECIMAL if magnitude >= SMALL_DECIMAL else 0
+        part, magnitude, stop = <uint64_t> (magnitude - rest * SMALL_DECIMAL), rest, at - 18
+        while part or (rest and at > stop):
+            at -= 1
+            digits[at] = <char> (48 + part % 10)
+            part //= 10
     number.form, number.exponent = DECIMAL_NEGATIVE if high < 0 else DECIMAL_POSITIVE, -scale
-    number.digit_count = DECIMAL_DIGITS
-    return number_append(out, &number, digits)
+    number.digit_count = DECIMAL_DIGITS - at
+    return number_append(out, &number, digits + at)
 
 
 cdef inline int hex_digit(char digit) noexcept nogil:
-    return (digit & 15) + (9 if digit > 57 else 0)
+    return (digit & 15) + 9 * (digit >> 6 & 1)               # without a branch, which no processor could predict
 
 
 cdef int put_uuid(const char *text, size_t size, Buffer *out) noexcept nogil:
-    cdef size_t i = 0
+    cdef char data[UUID_BYTES]
+    cdef int i
     if size != UUID_TEXT_BYTES:
         return fail(INVALID, "not the text of a uuid", NULL, <uint64_t> NO_OFFSET)
-    while i < size:
-        i += i == 8 or i == 13 or i == 18 or i == 23
-        buffer_byte(out, hex_digit(text[i]) << 4 | hex_digit(text[i + 1]))
-        i += 2
-    return 0
+    for i in range(UUID_BYTES):
+        text += i == 4 or i == 6 or i == 8 or i == 10
+        data[i] = <char> (hex_digit(text[0]) << 4 | hex_digit(text[1]))
+        text += 2
+    return buffer_append(out, data, UUID_BYTES)
 
 
 cdef inline bint is_null(const Input *column, int64_t at) noexcept nogil:
