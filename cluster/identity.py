@@ -84,6 +84,11 @@ class Identity(Struct):
     def zones(self) -> dict[int, str]:
         return {location.replica: location.zone for location in list(self.locations.values()) if location.zone}
 
+    def is_upgraded(self, node: int) -> bool:
+        """Whether the node knows the requests that the previous release lacks."""
+        location = self.locations.get(node)
+        return location is not None and location.format > members.OLDEST_PEER_FORMAT
+
     def accepts(self, password: object) -> bool:
         return any(hmac.compare_digest(str(password).encode(), stored.encode()) for stored in self.passwords)
 

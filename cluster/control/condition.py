@@ -89,12 +89,6 @@ class Conditions:
         """The version of the App that each node has last reported, this one included."""
         return {self._replica: self._app} | {replica: its.app for replica, (_, its) in list(self._others.items())}
 
-    def note_differs(self, replica: int) -> None:
-        """Record that a node's data differs, until its next report."""
-        if replica in self._others:
-            heard, condition = self._others[replica]
-            self._others[replica] = heard, msgspec.structs.replace(condition, differs=True)
-
     def differing(self) -> set[int]:
         """The other nodes that last said that their data differs."""
         return {replica for replica, (_, condition) in list(self._others.items()) if condition.differs}

@@ -161,6 +161,8 @@ class Gossip:
         with self._mutex:
             self._identity.differs = differs
             self._server.save(self._identity)
+        self.announce()
+        self.on_news()
 
     def learn(self, data: bytes) -> None:
         """Merge another node's list of addresses."""

@@ -2,7 +2,7 @@
 
     disks, links, clock, a signal ---> its fault --> gossip --> every node's `unfit`
                                            |                        '--> no leadership and no new replica for them
-                                           '--> its groups go (groups/manager.py), and then the root (handover.py)
+                                           '--> its groups go (groups/manager.py), and then the root
 
 The same step keeps the process and the root's engine on the cluster's time.
 """
@@ -17,6 +17,7 @@ from phantomdb.cluster.control.condition import WRONG_CLOCK_S
 from phantomdb.cluster.faults import OF_DISKS, REASONS
 from phantomdb.cluster.groups import reconciler
 from phantomdb.cluster.members import node_of
+from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.runtime.supervisor import Supervisor, Trigger, until_multiple
 from phantomdb.cluster.transactions.draining import LONGEST_DRAIN_S, PATIENCE_S
 from phantomdb.core.errors import CorruptionError, DiskFull
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
     from phantomdb.cluster.faults import Fault
     from phantomdb.cluster.groups.manager import GroupManager
     from phantomdb.cluster.identity import Identity
+    from phantomdb.cluster.raft import Raft
     from phantomdb.cluster.replica import LocalReplica
     from phantomdb.cluster.transactions.agent import Agent
     from phantomdb.core.storage.store import LocalStore
@@ -236,16 +238,22 @@ class Health:
         """Hand the root over if this node has a fault. Its groups go first: a transaction that waited for one of them
         would hold up the root's hand-over."""
         usual = self._now() + PATIENCE_S
-
-        def is_overdue() -> bool:
-            return self._now() >= (self._draining.deadline or usual)
-
-        while self._is_root_due() and any(map(_can_leave, self._groups.held())) and not is_overdue():
+        while self._is_root_due() and any(map(_can_leave, self._groups.held())):
+            if self._now() >= (self._draining.deadline or usual):
+                break
             await self._tasks.sleep(HURRIED_LOOK_S)
-        if successor := await self._handover.run(self._is_root_due, is_overdue):
-            facts = {"node": self._node.number, "lets_lead": successor, "reason": self.reason}
-            log.log(logging.INFO if self._stop_by else logging.WARNING, "cluster", extra={"facts": facts})
+        if self._is_root_due() and reconciler.fit_successor(self._node.raft):  # all of them may lag
+            await self._draining.leave(ROOT, self._transfer_root, self._handover.hold_back)
+            await self._tasks.sleep(reconciler.RETRY_S)
         return PATIENCE_S  # each look that finds a fault ends this pause
+
+    def _transfer_root(self, raft: Raft, now: float) -> bool:
+        if not (successor := self._is_root_due() and reconciler.fit_successor(raft)):
+            return False
+        raft.transfer(successor, now)
+        facts = {"node": self._node.number, "lets_lead": successor, "reason": self.reason}
+        log.log(logging.INFO if self._stop_by else logging.WARNING, "cluster", extra={"facts": facts})
+        return True
 
     def _is_root_due(self) -> bool:
         return self._node.number in self._node.unfit and _can_leave(self._node.root) and not self._supervisor.is_stopped

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import partial
 
+from phantomdb.cluster.groups.reconciler import has_caught_up
 from phantomdb.cluster.groups.view import sharing
 from phantomdb.cluster.identity import Location
 from phantomdb.cluster.leader import ChangeRefused, Leader
@@ -24,8 +25,7 @@ VOTERS_MAX = 5
 CHANGE_S = 8.0  # for a change of members or leader; the client waits 10 s
 TRANSFERS = 3  # attempts; commits wait during each
 PAUSE_S = 0.02
-ANSWERED_S = 1.0  # a node that is to take over a duty must have answered within this time
-LAG_MS_MAX = 1000  # the lag up to which a learner may become a voter
+ANSWERED_S = 1.0  # a node that replaces another must have answered within this time
 REPLACED_S = 30.0  # how long a silent node may take to return, before it loses its vote or its address
 
 
@@ -165,14 +165,7 @@ def _chosen(
     now: float,
 ) -> tuple[tuple[int, ...], tuple[int, ...]]:
     """Return the voters and learners that the root should have. Only a learner that has caught up is promoted."""
-    ready = [
-        replica
-        for replica in learners
-        if (peer := leading.peers[replica]).streaming
-        and now - peer.answered <= ANSWERED_S
-        and peer.match >= leading.first
-        and lag_ms(raft, peer.match) <= LAG_MS_MAX
-    ]
+    ready = [replica for replica in learners if has_caught_up(raft, replica)]
     count = len(voters) + len(ready)
     count -= bool(ready) and count % 2 == 0
     if raft.members.format < FORMAT_OF_DEMOTION:

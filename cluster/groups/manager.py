@@ -21,6 +21,7 @@ from phantomdb.cluster.groups import map as maps
 from phantomdb.cluster.groups.folders import Folders, ReplicaRecord
 from phantomdb.cluster.groups.log_truncation import LogTruncation
 from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
+from phantomdb.cluster.groups.reconciler import RETRY_S
 from phantomdb.cluster.groups.reports import KNOWN_S, Reports
 from phantomdb.cluster.groups.splits import HELD_UP_S, Splits
 from phantomdb.cluster.groups.stores import GroupStores, bytes_of
@@ -42,7 +43,6 @@ if TYPE_CHECKING:
 BUSY_S = 0.2  # between turns while something is under way
 HURRY_S = 3.0  # after a new map with a split, whose rows wait for each turn
 STAY_S = 3.0  # a leader keeps a group so long: its predecessor may be about to stop
-RETRY_S = 2.0  # between two attempts of an unfit leader to hand over; commits wait during each
 REOPEN_S = 5.0  # between two attempts to open a store that has failed
 log = logging.getLogger("phantomdb.cluster")
 

@@ -17,6 +17,7 @@ from phantomdb.core.storage.timestamps import LOGICAL_BITS
 
 Leave = Callable[[Raft, float], bool]  # begins to end the term; False: that is no longer due
 LAG_MS_MAX = 1000  # the lag up to which a replica may take over a duty
+RETRY_S = 2.0  # between two attempts of an unfit leader to hand over; commits wait during each
 
 
 def is_stable(group: Group, members: Members) -> bool:
@@ -36,7 +37,7 @@ def current(raft: Raft) -> tuple[int, ...]:
     )
 
 
-def _has_caught_up(raft: Raft, replica: int) -> bool:
+def has_caught_up(raft: Raft, replica: int) -> bool:
     if raft.leading is None or replica == raft.replica or replica not in current(raft):
         return False
     if raft.leading.is_silent(replica, raft.leading.ticked):
@@ -52,7 +53,7 @@ def next_members(group: Group, raft: Raft) -> tuple[tuple[int, ...], tuple[int, 
     learners = tuple(sorted({*group.replicas} - {*members.voters}))
     if learners != tuple(sorted(members.learners)):
         return members.voters, learners
-    if not is_stable(group, members) and all(_has_caught_up(raft, replica) for replica in learners):
+    if not is_stable(group, members) and all(has_caught_up(raft, replica) for replica in learners):
         return tuple(sorted(group.replicas)), ()
     return None
 
@@ -76,7 +77,7 @@ def fit_followers(raft: Raft) -> list[int]:
 def fit_successor(raft: Raft, led: Counter[int] | None = None) -> int:
     """Return the fit follower that can take over at once and whose node leads the fewest groups, or 0. `led` counts the
     groups that each node leads."""
-    ready = [replica for replica in fit_followers(raft) if _has_caught_up(raft, replica)]
+    ready = [replica for replica in fit_followers(raft) if has_caught_up(raft, replica)]
     return min(ready, key=lambda replica: (led[node_of(replica)] if led else 0, replica), default=0)
 
 
@@ -86,6 +87,6 @@ def successor(group: Group, raft: Raft, led: Counter[int]) -> int:
     That is the replica on the node that the map names. If it cannot take over and this node has a fault, any fit
     follower is better."""
     for replica in fit_followers(raft):
-        if node_of(replica) == group.leader and _has_caught_up(raft, replica):
+        if node_of(replica) == group.leader and has_caught_up(raft, replica):
             return replica
     return 0 if raft.is_fit(raft.replica) else fit_successor(raft, led)

@@ -43,7 +43,7 @@ class Agent:
         self.recovery = Recovery(tasks, requests, leaders, serving)
         self.horizons = Horizons(host, tasks, requests, leaders, leaderships, grants)
         self.sweeping = OutcomeSweeper(host, tasks, leaders, serving, self.horizons)
-        self.draining = Drainer(host, tasks, leaderships)
+        self.draining = Drainer(tasks, leaderships)
         self.splitting = Splitter(leaderships, serving, self.draining)
         self.watching = CommitWatcher(host, tasks, requests, leaders, leaderships, grants)
 

@@ -10,12 +10,11 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from phantomdb.cluster.transactions.draining import Drainer
+from phantomdb.cluster.transactions.draining import Drainer, hold_back_intents
 from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
 from phantomdb.cluster.transactions.serving import ParticipantServer
 from phantomdb.cluster.transactions.tasks import Coro
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.storage.sharding.participant import Participant
 
 
 class Splitter:
@@ -56,11 +55,9 @@ class Splitter:
         return await self._serving.attempt(leadership, leadership.ready.value.hand_over)
 
     async def _split(self, leadership: Leadership) -> int:
-        participant = leadership.ready.value
-        return await self._draining.run(
-            leadership, partial(_held, participant), partial(self._serving.attempt, leadership, participant.split)
-        )
+        split = partial(self._serving.attempt, leadership, leadership.ready.value.split)
+        return await self._draining.run(leadership, _hold_back, split)
 
 
-def _held(participant: Participant) -> set[bytes | int]:
-    return {*participant.prepared, *participant.holders()}
+async def _hold_back(leadership: Leadership, pause_s: float) -> set[object]:
+    return {*await hold_back_intents(leadership, pause_s), *leadership.ready.value.prepared}

@@ -7,7 +7,7 @@ outdated.py       stops a server whose folder lacks what its cluster has
 member.py         its consensus, who may read and write here, and the questions of nodes and administrators
 server_of_node.py what the node's control (cluster/control/) needs of the server
 options.py        the options that belong to the data, the same on all nodes
-comparison.py     finds a node whose data differs, by digests (digest.py), and has it rebuilt
+comparison.py     finds a replica whose data differs, by digests (digest.py); rebuilding.py mends one of the root
 status.py         the cluster as one node sees it; metrics.py and operations.py show that over HTTP
 relay.py          forwards HTTP to the leader, and waits for none that has a successor (succession.py)
 request_term.py   what becomes of a request whose term ends

@@ -1,10 +1,11 @@
-"""Nodes compare their data in the background, and one that differs is rebuilt.
+"""The replicas of the root and of each group compare their data in the background, and one that differs is replaced.
 
-    leader      a slice of the rows as of one timestamp --> its digest on every node --> the next slice ...
-    a node      that is outvoted twice on one slice --> stops serving, and leading --> fetches the leader's tables
+    a leader     a slice of the rows as of one timestamp --> its digest on every replica --> the next slice, or group
+    a replica    that is outvoted twice on one slice --> is given up, and the map names a successor; that of the root
+                 is rebuilt in place (rebuilding.py)
 
-Consensus makes the logs equal; this finds what a bug or the hardware did to the tables afterwards. A node that cannot
-read a slice differs, too. Where no digest has a majority nobody is stopped, since nobody knows who is right.
+Consensus makes the logs equal; this finds what a bug or the hardware did to the tables afterwards. A replica that
+cannot read a slice differs, too. Where no digest has a majority nobody is stopped, since nobody knows who is right.
 """
 
 from __future__ import annotations
@@ -12,239 +13,205 @@ from __future__ import annotations
 import logging
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable
-from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from functools import partial
+from typing import TYPE_CHECKING, TypeVar
 
+from msgspec import Struct
+
+from phantomdb.cluster.groups import reconciler
+from phantomdb.cluster.members import node_of
+from phantomdb.cluster.messages import Number
+from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NotLeader, PhantomError
-from phantomdb.server.cluster.digest import slice_digest, sync_point_of
-from phantomdb.server.node.receipt_store import PREFIX as RECEIPTS_PREFIX
+from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
+from phantomdb.core.storage.sharding.splits import hash_slots_at
+from phantomdb.server.cluster.digest import OF_GROUP, OF_ROOT, SyncPoint, digest, slice_digest, sync_point_of
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.control.gossip import Gossip
-    from phantomdb.cluster.identity import Identity
-    from phantomdb.cluster.node import Node
-    from phantomdb.cluster.raft import Raft
-    from phantomdb.server.cluster.served import ServedDatabase
-    from phantomdb.server.cluster.server_of_node import ServerOfNode
+    from phantomdb.cluster.groups.manager import GroupManager
+    from phantomdb.cluster.replica import LocalReplica
+    from phantomdb.cluster.transactions.service import Transactions
+    from phantomdb.server.cluster.rebuilding import Rebuilding
     from phantomdb.server.cluster.status import Problem
 
+T = TypeVar("T")
 SLICE_BYTES = 2 << 20
 SHARE = 0.003  # of a core that reading the slices may take
 PAUSE_S = 0.5  # at least, between two slices
-PASS_PAUSE_S = 5.0  # after the last slice
-WAIT_MS = 1000  # for a node to have the commits up to a slice's timestamp
+PASS_PAUSE_S = 5.0  # after the last slice of the root; four times as much after that of a group
+WAIT_MS, VERIFY_WAIT_MS = 1000, 10_000  # for a replica to have the entries of a SyncPoint
 log = logging.getLogger("phantomdb.server")
 
 Result = tuple[bytes, bytes]  # of slice_digest()
 DAMAGED: Result = b"", b""
 
 
-class Verdict(NamedTuple):
-    """What the replicas that have answered say about a slice."""
-
-    usual: set[int]  # they have the most frequent digest
-    odd: set[int]
-    damaged: set[int]  # those of the odd ones that cannot read it
+class Which(Struct, frozen=True, array_like=True):
+    group: int
+    replica: Number
 
 
-class Pass:
-    """A leader's way through the slices. `pause_s` should pass before the next."""
-
-    def __init__(self) -> None:
-        self.position, self.pause_s = b"", PAUSE_S
-        self.suspects: set[int] = set()  # the replicas that were outvoted on this slice once
-
-    def compare(self, own: int, others: Iterable[int], digest_at: Callable[[int], Result]) -> Verdict | None:
-        """Compare the slice at `position`, and move on. Return None if it has to be compared once more, at a later
-        timestamp: a replica counts as odd only the second time."""
-        began = time.thread_time()
-        results = {own: digest_at(own)}
-        self.pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
-        for replica in others:
-            with suppress(PhantomError, OSError):  # it misses this slice
-                results[replica] = digest_at(replica)
-        usual, _ = next(iter(Counter(one for one in results.values() if one != DAMAGED).most_common()), (None, 0))
-        odd = {replica for replica, result in results.items() if result != usual}
-        if odd and odd != self.suspects:
-            self.suspects, self.pause_s = odd, PAUSE_S
-            return None
-        self.suspects, self.position = set(), b"" if usual is None else usual[1]
-        return Verdict(results.keys() - odd, odd, {replica for replica in odd if results[replica] == DAMAGED})
+class Slice(Struct, frozen=True, array_like=True):
+    which: Which
+    point: SyncPoint
+    start: bytes
 
 
-def unless_damaged(node: int, digest: Callable[[], Result]) -> Result:
-    try:
-        return digest()
-    except (CorruptionError, FileMissing) as error:
-        log.error("cluster", extra={"facts": {"node": node, "cannot_read": error.path}})
-        return DAMAGED
-
-
-def log_undecided(nodes: Iterable[int], **facts: int) -> None:
-    said = "of different data, and none has a majority; see phantomdb cluster verify"
-    log.error("cluster", extra={"facts": {**facts, "nodes": sorted(nodes), "is": said}})
+COMPARE = Method("groups.compare", Slice, tuple[bytes, bytes], is_repeatable=True)  # the answer is a Result
+GIVE_UP = Method("groups.give_up", Which, bool, is_repeatable=True)
+SYNC_POINT = Method("groups.moment", int, SyncPoint, is_repeatable=True)
 
 
 class Comparison:
-    """One thread calls turn(), `pause_s` after the previous one. The other nodes' questions come in any thread."""
+    """One thread calls turn(), `pause_s` after the previous one. The other nodes' requests come in any thread."""
 
-    def __init__(
-        self, served: ServedDatabase, identity: Identity, node: Node, gossip: Gossip, server: ServerOfNode
-    ) -> None:
-        self._ask = server.ask
-        self._served, self._identity, self._node, self._gossip = served, identity, node, gossip
+    def __init__(self, groups: GroupManager, transactions: Transactions, root: Rebuilding) -> None:
+        self._groups, self._transactions, self._root = groups, transactions, root
         self.pause_s = PAUSE_S
-        self.compared_at: dict[int, float] = {}  # when each node last came through a whole pass
-        self.rebuilds = 0
-        self._pass = Pass()  # followers know its position too, so that a successor goes on there
-        self._equal: set[int] = set()  # the nodes that have agreed on every slice of this pass
-        self._undecided: set[int] = set()  # those of a slice without a majority, until a clean pass
-        self._offered: dict[int, tuple[int, int]] = {}  # by node: the entry for which offer() last committed
+        self.compared_at: dict[int, float] = {}  # when each node's replica of the root last came through a whole pass
+        self._starts: dict[int, bytes] = {}  # of each group's next slice. A follower that takes over goes on there
+        self._group = ROOT  # that is being compared
+        self._suspects: set[int] = set()  # its replicas that were outvoted on this slice once
+        self._equal: set[int] = set()  # ... that have agreed on every slice of this pass
+        self._undecided: dict[int, set[int]] = {}  # by group: the replicas of a slice without a majority
+        transactions.serve_blocking(COMPARE, self._answer)
+        transactions.serve_blocking(GIVE_UP, self._give_up)
+        transactions.serve_blocking(SYNC_POINT, self.sync_point)
 
     def problems(self) -> dict[int, Problem]:
-        differing = self._differing()
-        problems: dict[int, Problem] = dict.fromkeys(self._undecided, "disagrees")
-        return problems | dict.fromkeys(differing, "differs")
+        """Of the root's replicas."""
+        problems: dict[int, Problem] = dict.fromkeys(self._undecided.get(ROOT, ()), "disagrees")
+        return problems | dict.fromkeys(self._root.differing(), "differs")
 
-    def _differing(self) -> set[int]:
-        return self._gossip.conditions.differing() | ({self._identity.replica} if self._identity.differs else set())
+    # ---------------------------------------------------------------- a leader
 
     def turn(self) -> None:
-        self.pause_s = PAUSE_S
-        if self._identity.differs:
-            self._rebuild()
-            return
-        self._node.root.thaw()  # the last turn may have overlapped with the replacement
-        if self._node.raft.leading:
-            self._compare()
-        else:
-            self._equal, self._pass.suspects, self._undecided = set(), set(), set()
+        led = {group: replica for group, replica in self._groups.node.replicas.items() if replica.is_leading}
+        self._undecided = {group: replicas for group, replicas in self._undecided.items() if replicas and group in led}
+        self._groups.undecided = self._undecided.keys() - {ROOT}
+        if self._group not in led or not (self._starts.get(self._group) or self._suspects):
+            self._group = min([group for group in led if group > self._group] or led, default=ROOT)
+            self._suspects, self._equal = set(), set()
+        self.pause_s = PASS_PAUSE_S * (1 if self._group == ROOT else 4)
+        if led:
+            self._compare(led[self._group])
 
-    # ---------------------------------------------------------------- the leader
+    def _compare(self, leader: LocalReplica) -> None:
+        group, own, start = leader.group, leader.raft.replica, self._starts.get(leader.group, b"")
+        replicas = {*leader.call(lambda raft, _now: reconciler.current(raft))}
+        if group == ROOT:
+            replicas = self._root.comparable(replicas)
+        if own not in replicas or len(replicas) < 2 or not (point := sync_point_of(leader.store, group == ROOT)):
+            return
+        began = time.thread_time()
+        results = {own: self._answer(0, Slice(Which(group, own), point, start))}
+        pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
+        for other in replicas - {own}:
+            with suppress(PhantomError):  # it misses this slice
+                asked = Slice(Which(group, other), point, start)
+                results[other] = self._transactions.ask(node_of(other), COMPARE, asked)
+        common, _ = next(iter(Counter(one for one in results.values() if one != DAMAGED).most_common()), (None, 0))
+        odd = {replica for replica, result in results.items() if result != common}
+        if odd and odd != self._suspects:  # they count as odd only at a later timestamp, too
+            self._suspects, self.pause_s = odd, PAUSE_S
+            return
+        usual = results.keys() - odd
+        self._suspects, self._equal = set(), self._equal & usual if start else usual
+        self._starts[group] = b"" if common is None else common[1]
+        self.pause_s = pause_s if self._starts[group] else max(pause_s, self.pause_s)
+        if odd:
+            self._judge(leader, usual, odd, {replica for replica in odd if results[replica] == DAMAGED})
+        if not self._starts[group] and len(self._equal) > 1:
+            self._undecided[group] = self._undecided.get(group, set()) - self._equal
+            if group == ROOT:
+                self.compared_at = self.compared_at | dict.fromkeys(self._equal, time.monotonic())
 
-    def _compare(self) -> None:
-        own, members = self._identity.replica, self._node.raft.members
-        others = {
-            replica: self._gossip.others().get(replica, "")
-            for replica in self._node.call(_answering)
-            if replica not in self._differing()
-        }
-        point = sync_point_of(self._served.database.store, is_root=True)
-        if not others or point is None or not point.timestamp:
-            return
-        start = self._pass.position
-        asked = point.timestamp, start, SLICE_BYTES
-        verdict = self._pass.compare(
-            own,
-            others,
-            lambda one: self._digest(*asked) if one == own else tuple(self._ask(others[one], "compare", *asked)),
-        )
-        self.pause_s = self._pass.pause_s
-        if verdict is None:
-            return
-        usual, odd, damaged = verdict
-        self._equal = self._equal & usual if start else usual
-        # One that cannot read its own files needs nobody to outvote it.
-        wrong = odd if 2 * len(usual) > len(members.all) else damaged if usual else set()
+    def _judge(self, leader: LocalReplica, usual: set[int], odd: set[int], damaged: set[int]) -> None:
+        group, members = leader.group, leader.raft.members
+        if 2 * len(usual) > len(members.all) and members.has_majority(usual):
+            wrong = odd
+        else:  # a damaged one needs nobody to outvote it, if it keeps its vote
+            wrong = damaged if usual and group == ROOT else set()
+        facts = {} if group == ROOT else {"group": group}
         if odd - wrong:
-            if not usual | odd <= self._undecided:
-                log_undecided(usual | odd)
-            self._undecided, self._equal = self._undecided | usual | odd, set()
-        for replica in sorted(wrong, key=own.__eq__):
-            log.error("cluster", extra={"facts": {"node": replica, "is": "different from the others; it is rebuilt"}})
-            if replica == own:
-                self.condemn()
-                self._rebuild()
-            else:
-                self._ask(others[replica], "differs")
-                self._gossip.conditions.note_differs(replica)
-        if not self._pass.position and not self._identity.differs:
-            self._end_pass()
+            if not usual | odd <= (known := self._undecided.get(group, set())):
+                said = "of different data, and none has a majority; see phantomdb cluster verify"
+                log.error("cluster", extra={"facts": {**facts, "nodes": sorted(map(node_of, usual | odd)), "is": said}})
+            self._undecided[group], self._equal = known | usual | odd, set()
+        for replica in sorted(wrong, key=leader.raft.replica.__eq__):
+            said = "different from the others; it is rebuilt"
+            log.error("cluster", extra={"facts": {"node": node_of(replica), **facts, "is": said}})
+            self._transactions.ask(node_of(replica), GIVE_UP, Which(group, replica))
 
-    def _end_pass(self) -> None:
-        if len(self._equal) > 1:
-            self.compared_at = self.compared_at | dict.fromkeys(self._equal, time.monotonic())
-            self._undecided = self._undecided - self._equal
-        self.pause_s = max(self.pause_s, PASS_PAUSE_S)
+    # ---------------------------------------------------------------- every replica
 
-    def offer(self, replica: int, term: int, last: int) -> None:
-        """Prepare a checkpoint that has the last entry of a node that differs. That node takes no entries meanwhile, so
-        the others must be a majority without it; of several, the lowest number goes first. Raises NotLeader or
-        InvalidArgument."""
-        if not self._node.raft.leading or self._identity.differs:
+    def _held(self, which: Which) -> LocalReplica:
+        replica = self._groups.replica(which.group)
+        if replica is None or replica.raft.replica != which.replica:
+            raise NotLeader("this node does not hold that replica")
+        return replica
+
+    def sync_point(self, _node: int, group: int) -> SyncPoint:
+        """Raises NotLeader, also while a large transaction of the root is being written."""
+        replica = self._groups.replica(group)
+        if replica is None or not replica.is_leading or not (point := sync_point_of(replica.store, group == ROOT)):
             raise NotLeader
-        frozen = {replica, *(other for other in self._differing() if other < replica)}
-        if not self._node.raft.members.has_majority({self._identity.replica, *self._node.call(_answering)} - frozen):
-            raise InvalidArgument("the cluster cannot do without this node now")
-        if self._offered.get(replica) != (term, last):  # a checkpoint ends at a commit, and `last` may be a mark
-            KeySpace(self._served.database.store.engine, RECEIPTS_PREFIX).delete(b"\0")
-            self._offered[replica] = term, last
-        self._node.root.offer(term, last)
+        return point
 
-    # ---------------------------------------------------------------- every node
-
-    def answer(self, timestamp: int, start: bytes, size: int) -> Result:
-        """Return the digest of a slice that the leader asks for. Raises NotLeader if this node lags, and SnapshotTooOld
-        if the versions are gone."""
-        self._pass.position = start
-        if not self._node.log.replica.wait(timestamp, WAIT_MS):
-            raise NotLeader("this node has not caught up with the cluster yet")
-        return self._digest(timestamp, start, min(size, 16 * SLICE_BYTES))
-
-    def _digest(self, timestamp: int, start: bytes, size: int) -> Result:
-        store = self._served.database.store
-        return unless_damaged(self._identity.replica, lambda: slice_digest(store, timestamp, start, size))
-
-    def condemn(self) -> None:
-        """Mark this node's data as wrong. The node serves no client until its database has been replaced, not even
-        after a restart."""
-        log.error(
-            "cluster",
-            extra={
-                "facts": {
-                    "node": self._identity.replica,
-                    "is": ("different from the others, and serves nobody until it has a copy of their data"),
-                }
-            },
-        )
+    def _answer(self, _node: int, asked: Slice) -> Result:
+        """Raises NotLeader if the replica lags, and SnapshotTooOld if the versions are gone."""
+        replica, (entry, timestamp) = self._held(asked.which), asked.point
+        self._starts[replica.group] = asked.start
+        if not replica.log.replica.wait(entry, WAIT_MS):
+            raise NotLeader("this replica has not caught up with its group yet")
+        if not timestamp:  # nothing was ever written
+            return b"empty", b""
         try:
-            self._gossip.set_differs(True)
-        finally:
-            self._node.log.store.term.end()  # clients that are connected leave, too
+            of_slice = partial(slice_digest, replica.store, timestamp, asked.start, SLICE_BYTES)
+            result = _of_own_rows(replica, timestamp, of_slice)
+        except (CorruptionError, FileMissing) as error:
+            log.error("cluster", extra={"facts": {"node": self._groups.node.number, "cannot_read": error.path}})
+            return DAMAGED
+        if result is None:
+            raise NotLeader("the group has been split since")
+        return result
 
-    def _rebuild(self) -> None:
-        """Take the next step towards a copy of the leader's data. Each turn asks the leader again, since the leader may
-        change, or come to need this node's acknowledgements."""
-        raft, others, differing = self._node.raft, self._gossip.others(), self._differing()
-        leader = raft.leader
-        if leader in others and leader not in differing:
-            try:
-                self._ask(others[leader], "offer", self._identity.replica, *self._node.root.freeze())
-            except (PhantomError, OSError):
-                self._node.root.thaw()
-                self.pause_s = PASS_PAUSE_S
-            else:
-                self._node.root.replace_from(leader)
-            return
-        self._node.root.thaw()
-        fit = [one for one in self._node.call(_answering) if one in raft.members.voters and one not in differing]
-        if fit:  # it leads
-            self._node.call(lambda raft, now: raft.transfer(fit[0], now))
+    def _give_up(self, _node: int, which: Which) -> bool:
+        replica = self._held(which)
+        self._root.condemn() if which.group == ROOT else self._groups.give_up(replica)
+        return True
 
-    def replaced(self) -> None:
-        """Clear the mark of condemn(): another node's tables have replaced this node's."""
-        if self._identity.differs:
-            self.rebuilds += 1
-            self._gossip.set_differs(False)
+    # ---------------------------------------------------------------- cluster verify
+
+    def sync_points(self) -> list[tuple[int, int, int]]:
+        """(group, index, timestamp) for digests(). Raises GroupUnavailable."""
+        return [
+            (group.number, *self._transactions.ask_leader(group.number, SYNC_POINT, group.number))
+            for group in self._groups.refresh().groups
+        ]
+
+    def digests(self, points: list[tuple[int, int, int]]) -> list[tuple[int, str | None]]:
+        """(group, the digest of all its data) for this node's replicas; None for one that lags, or has been split
+        since."""
+        held = [(own, entry, at) for group, entry, at in points if (own := self._groups.replica(group))]
+        found: dict[int, str | None] = {replica.group: None for replica, _, _ in held}
+        current = [(replica, at) for replica, entry, at in held if replica.log.replica.wait(entry, VERIFY_WAIT_MS)]
+        with ExitStack() as snapshots:
+            for replica, at in current:  # first: reading all may outlast the retention
+                snapshots.enter_context(KeySpace(replica.store.engine, 0).snapshot_at(at))
+            for replica, at in current:
+                of_all = partial(digest, replica.store, at)
+                found[replica.group] = _of_own_rows(replica, at, of_all) if at else of_all(b"")
+        return list(found.items())
 
 
-def _answering(raft: Raft, now: float) -> list[int]:
-    """Return the nodes that take this leader's entries."""
-    peers = raft.leading.peers if raft.leading else {}
-    return [
-        replica
-        for replica, peer in peers.items()
-        if peer.streaming and now - peer.answered <= raft.settings.election_max_s
-    ]
+def _of_own_rows(replica: LocalReplica, timestamp: int, read: Callable[[bytes, range | None], T]) -> T | None:
+    """Calls `read` with the replica's keyspaces and hash slots. Returns None if its group has been split since."""
+    if replica.group == ROOT:
+        return read(OF_ROOT, None)
+    hash_slots = hash_slots_at(replica.store, replica.group, timestamp)
+    result = read(OF_GROUP, hash_slots)
+    return result if hash_slots == hash_slots_at(replica.store, replica.group) else None

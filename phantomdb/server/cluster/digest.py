@@ -32,7 +32,7 @@ class SyncPoint(NamedTuple):
     timestamp: int
 
 
-def sync_point_of(store: LocalStore, *, is_root: bool) -> SyncPoint | None:
+def sync_point_of(store: LocalStore, is_root: bool) -> SyncPoint | None:
     """Return the store's newest SyncPoint. It lies at or below all prepared transactions, which may yet get versions
     just above their stamps.
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection
 from concurrent import futures
 from contextlib import suppress
 from functools import partial
@@ -22,7 +22,6 @@ from phantomdb.cluster import members as formats
 from phantomdb.cluster._ext.leases import FollowerLeases
 from phantomdb.cluster.activity import ClusterActivity
 from phantomdb.cluster.control.controller import CALM_TICK_S, Controller
-from phantomdb.cluster.control.handover import QUICK_LOOK_S
 from phantomdb.cluster.control.membership import CHANGE_S
 from phantomdb.cluster.control.server import Side
 from phantomdb.cluster.faults import PASSING, REASONS
@@ -37,11 +36,13 @@ from phantomdb.cluster.locks.strong import WeakLockCollector
 from phantomdb.cluster.node import ELECTION_TIMEOUT_S, Node
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible, Settings
+from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.runtime.supervisor import until_multiple
 from phantomdb.cluster.runtime.system_host import SystemHost
 from phantomdb.cluster.sequences import serve_counters
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
+from phantomdb.cluster.transactions.draining import QUICK_LOOK_S
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
 from phantomdb.cluster.transactions.router import ClusterRouter
 from phantomdb.cluster.transactions.service import Transactions
@@ -70,20 +71,19 @@ from phantomdb.protocol.sockets import shown
 from phantomdb.server.backups.in_groups import GroupBackups
 from phantomdb.server.cluster import status
 from phantomdb.server.cluster.comparison import Comparison
-from phantomdb.server.cluster.digest import digest, sync_point_of
+from phantomdb.server.cluster.digest import digest
 from phantomdb.server.cluster.groups import moves
 from phantomdb.server.cluster.groups import status as groups_status
-from phantomdb.server.cluster.groups.comparison import GroupComparison
 from phantomdb.server.cluster.groups.restoring import Restoring
 from phantomdb.server.cluster.groups.sharding import Sharding
 from phantomdb.server.cluster.options import SharedOptions
+from phantomdb.server.cluster.rebuilding import Rebuilding
 from phantomdb.server.cluster.server_of_node import ServerOfNode
 from phantomdb.server.cluster.temporary import TemporaryTables
 from phantomdb.server.keys import FILE_NAME
 from phantomdb.server.node.gate import SECRET_FILE
 
 if TYPE_CHECKING:
-    from phantomdb.core.options import StoredValue
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.served import ServedDatabase
@@ -96,9 +96,8 @@ CATCH_UP_S = 4.0  # how long a call waits until this node has all commits
 ATTEMPT_S = 0.4  # between checks meanwhile whether there still is a leader
 PAUSE_S = 0.02
 GOODBYE_S = 1.0  # for the hand-over of what a node still leads when it closes
-# The questions for which a node needs no key, since it knows the cluster's password.
-OF_NODES = frozenset(("places", "options", "compare", "differs", "offer", "restrict"))
-QUESTION = Method("node.question", tuple[str, list[Any]], object)  # one of these, around a cut link
+EXCHANGE = Method("gossip.exchange", tuple[int, bytes, bytes], tuple[int, bytes, bytes])  # "places", on a detour
+RESTRICT = Method("folder.restrict", bool, type(None), is_repeatable=True)
 log = logging.getLogger("phantomdb.server")
 
 
@@ -123,11 +122,10 @@ class Member:
         self._slowness = slowness = settings.election_min_s / ELECTION_TIMEOUT_S
         transport = Transport(bytes.fromhex(identity.cluster), listened, keys.all[0] if keys else None, slowness)
         self.node = Node(self.replica, store_log, transport, SystemHost(transport), self._replace, settings)
-        self.server = ServerOfNode(served, identity, self._ask_by_detour)
+        self.server = ServerOfNode(served, identity, self._exchange_by_detour)
         self.node.on_failure = lambda error: self.server.fail(_explained(error))
         self.groups = GroupManager(self.node, folders, identity.zones)
         self._sharding = Sharding(self.groups, self._shard_tables)
-        self._options = SharedOptions(served, self._tell_options)
         self._is_ending = threading.Event()
         self.transactions = Transactions(self.groups)
         self._controller = controller = Controller(identity, self.groups, self.transactions, self.server)
@@ -147,7 +145,9 @@ class Member:
         self.leadership_changes = 0  # how often it has begun or stopped leading a group
         self.node.watch(self._note_leadership)
         self._has_lost_follower = False
-        self.transactions.serve_blocking(QUESTION, self._answer_by_detour)
+        self.transactions.serve_blocking(EXCHANGE, lambda _node, side: self._exchange(*side))
+        self.transactions.serve_blocking(RESTRICT, lambda _node, _request: restrict(served.database.store.home, None))
+        self._options = SharedOptions(served, identity, self.node.raft, self.transactions)
         serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
         sessions = Sessions(self.node, self.transactions, self._following, self._note_lost_follower)
         WeakLockCollector(self.transactions, sessions)
@@ -156,8 +156,8 @@ class Member:
         self.group_backups = GroupBackups(
             self.transactions, self.router.owners, lambda: served.database.queries, catch_up
         )
-        self.comparison = Comparison(served, identity, self.node, self.gossip, self.server)
-        self.group_comparison = GroupComparison(self.groups, self.transactions)
+        self.rebuilding = Rebuilding(identity, self.node.root, self.gossip, self.transactions)
+        self.comparison = Comparison(self.groups, self.transactions, self.rebuilding)
         self.temporary_tables = TemporaryTables(served, self.node.raft, self.require)
         self._restoring = Restoring()
         self._fresh_at = float("-inf")  # all commits before this time are readable here
@@ -168,7 +168,7 @@ class Member:
         self.supervisor.repeat("options", partial(self._turn, self._options))
         self.supervisor.repeat("temporary_tables", partial(self._turn, self.temporary_tables))
         self.supervisor.repeat("comparison", partial(self._turn, self.comparison))
-        self.supervisor.repeat("group_comparison", partial(self._turn, self.group_comparison))
+        self.supervisor.repeat("rebuilding", partial(self._turn, self.rebuilding))
 
     def _keep_keys(self, keys: KeySet, transport: Transport) -> None:
         """Take part in renewals of the keys between nodes."""
@@ -222,7 +222,7 @@ class Member:
         self.router.attach(served.database.store)
         served.database.store.allowed_format = self._allowed_format
         self.health.apply_time(served.database.store)
-        self.comparison.replaced()
+        self.rebuilding.replaced()
         log.info("cluster", extra={"facts": {"node": self.replica, "is": "up to date by another node's tables"}})
         return served.database.store
 
@@ -439,7 +439,7 @@ class Member:
 
     # ---------------------------------------------------------------- in the background
 
-    async def _turn(self, part: SharedOptions | TemporaryTables | Comparison | GroupComparison) -> float:
+    async def _turn(self, part: SharedOptions | TemporaryTables | Comparison | Rebuilding) -> float:
         await self.supervisor.blocking(part.turn)
         return part.pause_s
 
@@ -510,10 +510,11 @@ class Member:
     # ---------------------------------------------------------------- questions
 
     def is_node(self, what: str, arguments: tuple[object, ...]) -> bool:
-        return what in OF_NODES and bool(arguments) and self.identity.accepts(arguments[0])
+        return what == "places" and bool(arguments) and self.identity.accepts(arguments[0])
 
     def asked(self, what: str, arguments: list[Any]) -> object:
         questions: dict[str, Callable[..., object]] = {
+            "places": self._answer_places,
             "invite": self._invite,
             "join": self._join,
             "status": self._status,
@@ -524,39 +525,23 @@ class Member:
             "digest": self._digest,
             "renew": self._renew_keys,
             "spread": self._shard,
-            "group_moments": self.group_comparison.sync_points,
-            "group_digests": self.group_comparison.digests,
+            "group_moments": self.comparison.sync_points,
+            "group_digests": self.comparison.digests,
             "restore": self._restore,
             "restored": lambda: (self._restoring.done, self._restoring.total),
         }
         if what in moves.ADMIN_COMMANDS:
             self._run_command(what, *arguments)
             return None
-        if what in OF_NODES:
-            self._require_cluster(arguments[0])
-            arguments = arguments[1:]
-            questions |= {
-                "places": self._exchange,
-                "options": self._change_options,
-                "compare": self.comparison.answer,
-                "differs": self.comparison.condemn,
-                "offer": self.comparison.offer,
-                "restrict": self._restrict_folder,
-            }
         if what not in questions:
             raise InvalidArgument(f"nodes have no request {what!r}")
         return questions[what](*arguments)
 
-    def _ask_by_detour(self, address: str, what: str, arguments: list[object]) -> tuple[object] | None:
-        """Return the answer of the node at this address, or None if it is not on a detour."""
+    def _exchange_by_detour(self, address: str, own: Side) -> Side | None:
+        """Return the side of the node at this address, or None if it is not on a detour."""
         detours = self.node.transport.routes.detours
         node = next((node for node, its in self.gossip.others().items() if its == address and node in detours), 0)
-        return (self.transactions.ask(node, QUESTION, (what, arguments)),) if node else None
-
-    def _answer_by_detour(self, _node: int, question: tuple[str, list[Any]]) -> object:
-        if question[0] not in OF_NODES:
-            raise InvalidArgument(f"nodes do not ask each other {question[0]!r}")
-        return self.asked(*question)
+        return self.transactions.ask(node, EXCHANGE, own) if node else None
 
     def _lead(self) -> None:
         if self.node.raft.leading is None:
@@ -574,17 +559,10 @@ class Member:
             raise NodeRemoved
         return self.gossip.answer(replica, locations, condition)
 
-    def _tell_options(self, named: Mapping[str, StoredValue]) -> None:
-        if self.leads:
-            self._change_options(named)
-        elif address := self.gossip.others().get(self.node.raft.leader):
-            self.server.ask(address, "options", named)
-        else:
-            raise self.elsewhere()
-
-    def _change_options(self, named: Mapping[str, StoredValue]) -> None:
-        self.require()
-        self._options.change(named)
+    def _answer_places(self, cluster: str, *side: Any) -> Side:
+        """Gossip comes by the clients' port, since nodes connect to each other only where it has told them to."""
+        self._require_cluster(cluster)
+        return self._exchange(*side)
 
     def _invite(self) -> dict[str, object]:
         self._lead()
@@ -662,15 +640,12 @@ class Member:
         self.require()
         self._restoring.restore(self._served.database, path, self._restrict_all_folders)
 
-    def _restrict_folder(self) -> None:
-        restrict(self._served.database.store.home, None)
-
     def _restrict_all_folders(self) -> None:
         """Close each node's folder to other users, before it gets the rows of a backup that may be private."""
-        self._restrict_folder()
-        for address in self.gossip.others().values():
+        restrict(self._served.database.store.home, None)
+        for node, address in self.gossip.others().items():
             try:
-                self.server.ask(address, "restrict")
+                self.transactions.ask(node, RESTRICT, True)
             except PhantomError as error:
                 log.warning("other users may read the folder of the node at %s; check its mode (%s)", address, error)
 
@@ -678,9 +653,7 @@ class Member:
         """The current timestamp, at which all nodes then compute _digest()."""
         self._lead()
         self.require()
-        if (point := sync_point_of(self._served.database.store, is_root=True)) is None:
-            raise NotLeader("a large transaction is being written; try again")
-        return point.timestamp
+        return self.comparison.sync_point(0, ROOT).timestamp
 
     def _digest(self, timestamp: int) -> str:
         """The digest of this node's data as of the timestamp."""

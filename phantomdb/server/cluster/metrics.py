@@ -56,7 +56,7 @@ class ClusterMetrics:
         yield CounterMetricFamily(
             "phantomdb_cluster_rebuilds",
             "How often this node's data differed and was replaced",
-            self._member.comparison.rebuilds + self._member.groups.rebuilds,
+            self._member.rebuilding.rebuilds + self._member.groups.rebuilds,
         )
         if status.survives is not None:
             yield GaugeMetricFamily("phantomdb_cluster_survives", "How many more nodes may fail", status.survives)

@@ -1,37 +1,44 @@
 """Keeps the options that belong to the data the same on all nodes (core/storage/stored_options.py).
 
-serve --retention-s 86400 --> "options" to the leader, once --> a commit --> every node's store follows it
+serve --retention-s 86400 --> a request to the leader, once --> a commit --> every node's store follows it
 """
 
 from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors import InvalidArgument
+from phantomdb.cluster.transactions.requests import Method
+from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.options import STORED, Options, StoredValue
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.identity import Identity
+    from phantomdb.cluster.raft import Raft
+    from phantomdb.cluster.transactions.service import Transactions
     from phantomdb.server.cluster.served import ServedDatabase
 
+CHANGE = Method("options.change", dict[str, StoredValue], type(None), is_repeatable=True)
 log = logging.getLogger("phantomdb.server")
 
 
 class SharedOptions:
-    """`tell_leader` sends options to the leader's change(), which may be this node's. A thread calls turn(), `pause_s`
-    after the previous one."""
+    """A thread calls turn(), `pause_s` after the previous one."""
 
     pause_s = 1.0
 
-    def __init__(self, served: ServedDatabase, tell_leader: Callable[[Mapping[str, StoredValue]], None]) -> None:
-        self._served, self._tell_leader = served, tell_leader
+    def __init__(self, served: ServedDatabase, identity: Identity, root: Raft, transactions: Transactions) -> None:
+        self._served, self._identity, self._root, self._transactions = served, identity, root, transactions
         self._mutex = threading.Lock()  # one change at a time
         self._named = served.options.to_store  # until the leader has them
+        transactions.serve_blocking(CHANGE, self._change)
 
-    def change(self, named: Mapping[str, StoredValue]) -> None:
-        """For the leader. Raises InvalidArgument and NotLeader."""
+    def _change(self, _node: int, named: Mapping[str, StoredValue]) -> None:
+        if not self._root.leading:
+            raise NotLeader
+        self._transactions.catch_up()
         if unknown := set(named) - set(STORED):
             raise InvalidArgument(f"the leader's version stores no option {min(unknown)}")
         Options().with_values(named)
@@ -44,6 +51,6 @@ class SharedOptions:
         store.follow_options()
         if store.stored != before:
             log.info("cluster", extra={"facts": {"options": dict(store.stored.values)}})
-        if self._named:
-            self._tell_leader(self._named)
+        if self._named and self._identity.is_upgraded(leader := self._root.leader):
+            self._transactions.ask(leader, CHANGE, dict(self._named))
             self._named = {}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.activity.backends import Backends
 from phantomdb.protocol.errors import NodeRemoved, Unauthorized
@@ -18,31 +18,31 @@ if TYPE_CHECKING:
     from phantomdb.cluster.control.server import Open, Side
     from phantomdb.cluster.identity import Identity
 
-Detour = Callable[[str, str, list[object]], tuple[object] | None]  # see Member._ask_by_detour()
 RESERVE_SEGMENTS = 2  # log segments for which a node's disk should have room
 UNKNOWN = "not known there. If the cluster's keys were renewed without this folder, --join with a new one"
 log = logging.getLogger("phantomdb.server")
 
 
 class ServerOfNode:
-    def __init__(self, served: ServedDatabase, identity: Identity, by_detour: Detour) -> None:
+    def __init__(
+        self, served: ServedDatabase, identity: Identity, by_detour: Callable[[str, Side], Side | None]
+    ) -> None:
         self._served, self._identity, self._by_detour = served, identity, by_detour
         self.reserve_bytes = RESERVE_SEGMENTS * served.database.options.log_segment_bytes
         self.app_version = "" if served.app is None else served.app.version
         self.is_closed = False
         self._refusing: set[str] = set()  # addresses that have refused the password
 
-    def ask(self, address: str, what: str, *arguments: object) -> Any:
-        """Ask another node as one of the cluster. All nodes share one key for encrypted connections."""
-        if answer := self._by_detour(address, what, [self._identity.passwords[0], *arguments]):
-            return answer[0]
+    def _ask(self, address: str, own: Side) -> Side:
+        """All nodes share one key for encrypted connections."""
         if self._identity.keys is not None:
             address = f"phantomdb://{address}?server={public_of(secret_of(self._served.secrets / SECRET_FILE))}"
-        return ask_once(nodes_at(address), what, self._identity.passwords[0], *arguments)
+        replica, locations, condition = ask_once(nodes_at(address), "places", self._identity.passwords[0], *own)
+        return replica, locations, condition
 
     def exchange(self, address: str, own: Side, was_member: bool) -> Side:
         try:
-            replica, locations, condition = self.ask(address, "places", *own)
+            return self._by_detour(address, own) or self._ask(address, own)
         except NodeRemoved as error:
             self.fail(RemovedWhileRunning() if was_member else error)
             raise
@@ -52,7 +52,6 @@ class ServerOfNode:
                 facts = {"node": self._identity.replica, "refused_by": address, "is": UNKNOWN}
                 log.warning("cluster", extra={"facts": facts})
             raise
-        return replica, locations, condition
 
     def save(self, identity: Identity) -> None:
         identity.write(self._served.directory)

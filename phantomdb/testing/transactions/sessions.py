@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from phantomdb.cluster.control.handover import QUICK_LOOK_S
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.transactions.draining import QUICK_LOOK_S
 from phantomdb.core._ext.sharding.batches import decode, encode, encode_range
 from phantomdb.core._ext.sharding.leading import Checks
 from phantomdb.core._ext.storage.keyspace import KeySpace

@@ -19,7 +19,8 @@ from phantomdb.client.cluster import compared_groups
 from phantomdb.cluster import members, recovery
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.questions import ask, nodes_at
-from phantomdb.server.cluster.groups import comparison, restoring
+from phantomdb.server.cluster import comparison
+from phantomdb.server.cluster.groups import restoring
 from tests.support.cluster.servers import eventually, groups_are_whole, spread, status
 from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster
 from tests.support.paths import TESTS
@@ -162,7 +163,7 @@ def test_a_replica_that_differs_is_shown_by_verify_and_rebuilt(three: Cluster, m
     )
     shown = command("cluster", "verify", three.any.address)
     assert shown.exit_code == 1 and shown.output.count("something else") == 1
-    comparing = three.nodes[node].host.member.group_comparison
+    comparing = three.nodes[node].host.member.comparison
     eventually(lambda: comparing.turn() or three.groups(node).rebuilds)
     eventually(lambda: wrong.raft.replica not in three.leader(8).raft.members.all and three.is_whole())
 

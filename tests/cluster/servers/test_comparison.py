@@ -15,7 +15,7 @@ from phantomdb.cluster.replica import LocalReplica
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import NotLeader
 from phantomdb.protocol.questions import ask, nodes_at
-from phantomdb.server.cluster import comparison
+from phantomdb.server.cluster import comparison, rebuilding
 from phantomdb.server.cluster.digest import slice_digest
 from phantomdb.server.cluster.metrics import ClusterMetrics
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
@@ -29,6 +29,7 @@ ROWS = {b"key %04d" % number: b"right %04d" % number for number in range(300)}
 def quickly(monkeypatch: pytest.MonkeyPatch) -> None:
     for name, value in {"PAUSE_S": 0.05, "PASS_PAUSE_S": 0.2, "SHARE": 0.5, "SLICE_BYTES": 10_000}.items():
         monkeypatch.setattr(comparison, name, value)
+    monkeypatch.setattr(rebuilding, "REFUSED_PAUSE_S", 0.2)
 
 
 @pytest.fixture
@@ -63,7 +64,7 @@ def figures(node: Nearby) -> dict[tuple[str, str], float]:
 
 
 def is_rebuilt(node: Nearby) -> bool:
-    return node.host.member.comparison.rebuilds == 1 and node.host.database.kv.get(b"key 0200") == b"right again"
+    return node.host.member.rebuilding.rebuilds == 1 and node.host.database.kv.get(b"key 0200") == b"right again"
 
 
 def test_slices_cover_every_row_once() -> None:
@@ -109,7 +110,7 @@ def test_a_follower_that_differs_serves_nobody_until_it_is_rebuilt(
     assert figures(nodes[2])["rebuilds_total", ""] == 1
     with phantomdb.connect(f"phantomdb://{nodes[2].address}?read=nearest") as connected:
         assert dict(connected.kv.scan()) == {**ROWS, b"key 0200": b"right again", b"meanwhile": b"1"}
-    assert [node.host.member.comparison.rebuilds for node in nodes] == [0, 0, 1]
+    assert [node.host.member.rebuilding.rebuilds for node in nodes] == [0, 0, 1]
 
 
 def test_a_leader_that_differs_hands_over_and_is_rebuilt(
@@ -150,7 +151,7 @@ def test_no_node_is_stopped_when_all_three_differ(
 def test_a_rebuild_waits_while_the_cluster_needs_the_node(nodes: list[Nearby], db: Any, tmp_path: Path) -> None:
     db.kv.put(b"key 0200", b"right again")
     nodes[1].close()
-    nodes[2].host.member.comparison.condemn()
+    nodes[2].host.member.rebuilding.condemn()
     for number in range(20):
         db.kv.put(b"meanwhile %d" % number, b"1")
     nodes[1] = Nearby(tmp_path / "2")
