@@ -9,7 +9,7 @@ The row executor adds every row to an aggregate once, and looks keys up in one d
 from __future__ import annotations
 
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.registry import FunctionKind
+from phantomdb.core.functions.registry import FunctionKind, resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import PARAMETER, SUBQUERY, facts
 from phantomdb.core.plans.rewrite import walk
@@ -38,7 +38,9 @@ def is_quadratic_for_vectors(query: plan.Query) -> bool:
 
 def _can_remove(call: plan.AggregateCall) -> bool:
     """Whether it is a built-in aggregate that can give up the rows that leave a frame."""
-    overload = call.overload
+    if call.operation in (Operation.MINIMUM, Operation.MAXIMUM):  # by a state of their own, MovingExtreme
+        return True
+    overload = resolve(call.name, [argument.type for argument in call.arguments]).overload
     return plan.called_routine(call) is None and overload.can_continue and hasattr(overload.python(), "remove")
 
 

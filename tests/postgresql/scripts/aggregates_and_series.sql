@@ -53,3 +53,5 @@ select rank(null) within group (order by x), dense_rank(null) within group (orde
 select rank(3) within group (order by x) filter (where t = 'a'), percent_rank(9) within group (order by x) filter (where g = 7) from h;
 select rank('b') within group (order by t), rank(1, 2) within group (order by x) from h;
 select g from h group by g having rank(2) within group (order by x) > 1 order by 1;
+create table many as select x as id, 'a'::char(3) as code, array[x] as list from generate_series(1, 15000) x;
+select min(code) over w, max(list) over w from many window w as (order by id rows 1 preceding) order by id limit 2;
