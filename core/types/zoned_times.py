@@ -10,7 +10,7 @@ from decimal import Decimal
 
 from phantomdb.core import context
 from phantomdb.core._ext.kernels.dates import UNITS, missing_unit
-from phantomdb.core._ext.values.timestamps import write_offset, write_time
+from phantomdb.core._ext.values.timestamps import is_infinite, write_offset, write_time
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.functions.registry import Volatility, scalar
@@ -83,9 +83,7 @@ class Timetz(DataType):
             return Cast(Context.EXPLICIT, self.parse, is_immutable=False)
         if source.kind is Kind.TIME:
             return Cast(Context.IMPLICIT, _in_session_zone, is_immutable=False)
-        return (
-            Cast(Context.ASSIGNMENT, _of_timestamptz, is_immutable=False) if source.kind is Kind.TIMESTAMPTZ else None
-        )
+        return Cast(Context.ASSIGNMENT, _of_finite, is_immutable=False) if source.kind is Kind.TIMESTAMPTZ else None
 
     def cast_to(self, target: Type) -> Cast | None:
         return Cast(Context.ASSIGNMENT, _without_zone) if target.kind is Kind.TIME else None
@@ -109,6 +107,10 @@ def _offset_now() -> int:
 
 def _offset_of(local: datetime.datetime) -> int:
     return round((local.utcoffset() or datetime.timedelta()).total_seconds())
+
+
+def _of_finite(timestamp: datetime.datetime) -> str | None:
+    return None if is_infinite(timestamp) else _of_timestamptz(timestamp)
 
 
 def _of_timestamptz(timestamp: datetime.datetime, zone: datetime.tzinfo | None = None) -> str:

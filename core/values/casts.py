@@ -31,6 +31,7 @@ from phantomdb.core._ext.kernels.numerics import (
 from phantomdb.core._ext.rows.row_expressions import Strict
 from phantomdb.core._ext.text.containers import write_record
 from phantomdb.core._ext.values.objects import unchanged
+from phantomdb.core._ext.values.timestamps import is_infinite
 from phantomdb.core.errors.statements import (
     CannotCoerce,
     InvalidParameterValue,
@@ -73,8 +74,7 @@ def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
         return _optional(_declared_caster(source, target, is_explicit))
     if target.precision is not None and target.kind is not Kind.DECIMAL and target.is_primitive:
         convert = target.data_type.parse if source.is_text else caster(source, Type(target.kind), is_explicit)
-        limit = target.data_type.fit
-        return _optional(lambda value: limit(convert(value), is_explicit))
+        return _optional(_fitted(convert, target, is_explicit))
     if source.kind is target.kind and source.kind in _KINDS_WITH_SECONDS:  # timestamp(3) is a timestamp
         return unchanged
     if source.kind is Kind.ARRAY and target.kind is Kind.JSON:  # a list as parameter, see Builder.cast
@@ -108,10 +108,15 @@ def _declared_caster(source: Type, target: Type, is_explicit: bool) -> Caster:
     if not target.has_modifiers:
         return convert
     if not target.is_primitive:
-        fit = target.data_type.fit
-        return lambda value: fit(convert(value), is_explicit)
+        return _fitted(convert, target, is_explicit)
     limit = caster(Type(target.kind, target.bits), target, is_explicit)
     return lambda value: limit(convert(value))
+
+
+def _fitted(convert: Caster, target: Type, is_explicit: bool) -> Caster:
+    """`convert`, and then the modifiers of the target. A value may become NULL, as infinity does as a time."""
+    fit = target.data_type.fit
+    return lambda value: None if (converted := convert(value)) is None else fit(converted, is_explicit)
 
 
 def keeps_values(function: Caster) -> bool:
@@ -296,11 +301,11 @@ _FACTORIES: dict[tuple[Kind, Kind], _Factory] = {
     (Kind.DATE, Kind.TIMESTAMP): _plain(midnight),
     (Kind.DATE, Kind.TIMESTAMPTZ): _plain(midnight_in_utc),
     (Kind.TIMESTAMP, Kind.DATE): _plain(methodcaller("date")),
-    (Kind.TIMESTAMP, Kind.TIME): _plain(datetime.datetime.time),
+    (Kind.TIMESTAMP, Kind.TIME): _plain(lambda value: None if is_infinite(value) else value.time()),
     (Kind.TIMESTAMP, Kind.TIMESTAMPTZ): _plain(in_utc),
     (Kind.TIMESTAMPTZ, Kind.TIMESTAMP): _plain(to_local),
     (Kind.TIMESTAMPTZ, Kind.DATE): _plain(local_date),
-    (Kind.TIMESTAMPTZ, Kind.TIME): _plain(lambda value: to_local(value).time()),
+    (Kind.TIMESTAMPTZ, Kind.TIME): _plain(lambda value: None if is_infinite(value) else to_local(value).time()),
     (Kind.TIME, Kind.INTERVAL): _plain(lambda value: Interval(0, 0, datetimes.clock_of(value))),
     (Kind.INTERVAL, Kind.TIME): _plain(_interval_to_time),
     (Kind.JSON, Kind.BOOL): _from_json,

@@ -86,6 +86,8 @@ def _as_guard(test: plan.Expression) -> plan.Expression | None:
     if isinstance(test, plan.Call) and test.operation is Operation.IS_NULL:
         value = test.arguments[0]
         while isinstance(value, plan.Cast) and value.argument.type.kind not in (Kind.JSON, Kind.ANY):  # may hold null
+            if value.argument.type.kind in (Kind.TIMESTAMP, Kind.TIMESTAMPTZ) and value.type.name in ("time", "timetz"):
+                return None  # infinity becomes NULL
             value = value.argument
         test = _is_null(value)
     is_scalar = isinstance(test, plan.Call | plan.Cast | plan.Parameter)
