@@ -321,11 +321,11 @@ class _Rewriter:
         return plan.Cast(_like(value.type, decimal(DECIMAL_DIGITS_MAX, max(scale, 0))), value)
 
     def _written(self, value: plan.Expression) -> plan.Expression:
-        if not is_free(value.type) or isinstance(value, WithScale) or is_constant(value):
+        if not is_free(value.type) or isinstance(value, WithScale):
             return value
-        if value.type.element is not None:
+        if value.type.element is not None:  # a constant too: its elements get one scale in DuckDB
             raise UnknownScale
-        return WithScale(value.type, value, self.scale(value))
+        return value if is_constant(value) else WithScale(value.type, value, self.scale(value))
 
     def scale(self, value: plan.Expression) -> plan.Expression:
         """The scale of a numeric. Where that is NULL, it may be anything."""

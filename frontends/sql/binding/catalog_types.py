@@ -23,7 +23,9 @@ def counts_from_zero(type_: Type) -> bool:
 
 
 def position_in(builder: Builder, array: Type, written: plan.Expression) -> plan.Expression:
-    """Returns a subscript as counted from 1."""
+    """Returns a subscript as counted from 1. Any number becomes an integer, but for a document, where it is a key."""
+    if written.type.is_number and array.kind is not Kind.JSON:
+        written = builder.cast(written, INT)
     if not counts_from_zero(array):
         return written
     return builder.call("+", [builder.cast(written, INT), builder.literal(1)])

@@ -640,10 +640,7 @@ class ExpressionBinder(BaseExpressionBinder):
             if not bounds and value.type.element is not None and catalog_types.counts_from_zero(value.type):
                 name, bounds = "slice from", [self.builder.literal(1)]  # any slice counts from 1
             return self.builder.call(name, [value, *bounds]) if bounds else value
-        index = self.bind(body["uidx"])
-        if value.type.kind is Kind.ARRAY and index.type.kind in (Kind.FLOAT, Kind.DECIMAL):
-            index = self.builder.cast(index, INT)
-        index = catalog_types.position_in(self.builder, value.type, index)
+        index = catalog_types.position_in(self.builder, value.type, self.bind(body["uidx"]))
         if value.type.is_text and catalog_types.counts_from_zero(value.type):
             return self.builder.call("substr", [value, index, self.builder.literal(1)])
         if value.type.kind is not Kind.JSON:

@@ -62,7 +62,8 @@ def with_subscripts(
         keys = [builder.cast(binder.bind(subscript["uidx"]), TEXT) for subscript in subscripts]
         return builder.call("with member", [before, builder.array(keys), builder.assign(value, JSON, name)])
     if before.type.element is None and len(subscripts) == 1 and not subscripts[0].get("is_slice"):
-        key = binder.bind(subscripts[0]["uidx"])  # a type with subscripts of its own defines these two functions
+        # a type with subscripts of its own defines these two functions
+        key = position_in(builder, before.type, binder.bind(subscripts[0]["uidx"]))
         element_type = builder.call("subscript", [before, key]).type
         return builder.call("with element", [before, key, builder.assign(value, element_type, name)])
     if before.type.element is None or len(subscripts) > 1:
