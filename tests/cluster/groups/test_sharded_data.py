@@ -226,7 +226,9 @@ def test_one_survivor_of_three_has_all_rows(three: Cluster) -> None:
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize(("name", "groups"), [("spread", [0, 8, 16, 24]), ("split", [0, 4, 8, 12, 16, 24])])
+@pytest.mark.parametrize(
+    ("name", "groups"), [("spread", [0, 8, 16, 24]), ("moving", [0, 8, 16, 24]), ("split", [0, 4, 8, 12, 16, 24])]
+)
 def test_a_stored_sharded_cluster_starts_with_its_groups_and_rows(tmp_path: Path, name: str, groups: list[int]) -> None:
     with tarfile.open(TESTS / "samples" / f"{name}-nodes.tar.xz") as archive:
         archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
@@ -234,6 +236,7 @@ def test_a_stored_sharded_cluster_starts_with_its_groups_and_rows(tmp_path: Path
         eventually(stored.begin(3).is_whole)
         assert [group["group"] for group in status(stored.any)["spread"]["groups"]] == groups
         with stored.connect() as db:
+            eventually(lambda: "Groups: all" in str(db.sql("EXPLAIN SELECT * FROM line").fetchall()))
             assert db.sql("SELECT money, count(*) FROM account GROUP BY 1 ORDER BY 1").fetchall() == [
                 (99, 20),
                 (101, 20),
