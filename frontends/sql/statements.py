@@ -425,8 +425,8 @@ class Statements:
 
     def fetches_binary(self, statement: Statement) -> bool:
         """Returns whether a FETCH reads a BINARY cursor."""
-        cursor = self.cursor(statement.node.get("FetchStmt", {}).get("portalname", ""))
-        return cursor is not None and cursor.is_binary
+        binary = [name for name, one in self.session.cursors.items() if isinstance(one, Cursor) and one.is_binary]
+        return bool(binary) and statement.node.get("FetchStmt", {}).get("portalname") in binary
 
     def copy_stream(self, statement: Statement) -> CopyStream | None:
         """Returns what COPY FROM STDIN reads or COPY TO STDOUT writes, or None for another statement. Raises what is

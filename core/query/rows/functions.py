@@ -27,16 +27,17 @@ Call = Callable[[Sequence[object]], Iterable[Row]]  # from the frame to a functi
 
 
 def _caller(node: plan.TableFunction, *, is_in_from: bool) -> Callable[[Assembly], Call]:
-    """Returns the function that compiles a call of a table function. Raises NotForRows if the function is volatile, or
-    not a table function."""
+    """Returns the function that compiles a call of a table function. Raises NotForRows if it is no table function, or
+    a volatile one that would be called for each row."""
     try:
         resolved = resolve(node.name, [argument.type for argument in node.arguments])
     except QueryError:
         raise NotForRows from None
-    overload = resolved.overload
+    overload, is_alone = resolved.overload, is_in_from and not facts(node).columns
+    is_volatile = overload.volatility is Volatility.VOLATILE
     if (
         overload.kind is not FunctionKind.TABLE
-        or (overload.volatility is Volatility.VOLATILE and overload.operation is not Operation.DYNAMIC_QUERY)
+        or (is_volatile and not is_alone and overload.operation is not Operation.DYNAMIC_QUERY)
         or (len(node.columns) < len(overload.columns))
     ):
         raise NotForRows
@@ -52,7 +53,7 @@ def _caller(node: plan.TableFunction, *, is_in_from: bool) -> Callable[[Assembly
         return ((*row, number) for row, number in numbered) if has_columns else numbered
 
     is_users = node.operation in (Operation.ROUTINE, Operation.DYNAMIC_QUERY) or plan.calls_python(node)
-    is_once = is_in_from and is_users and not facts(node).columns  # however many rows it is joined to
+    is_once = is_alone and (is_users or is_volatile)  # however many rows it is joined to
 
     def compiled(assembly: Assembly) -> Call:
         arguments = assembly.expressions(node.arguments)

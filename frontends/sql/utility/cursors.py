@@ -78,7 +78,7 @@ class Cursor:
         self.opened_as: object = None  # _viewer() at DECLARE, unless PostgreSQL would keep the rows, too
         self.position = 0  # of the current row; 0: before the first, and one more than there are: after the last
 
-    @property
+    @cached_property
     def columns(self) -> tuple[tuple[str, ...], tuple[Type, ...]]:
         """(names, types) of the rows that fetch() gives."""
         return (self.names[:-1], self.types[:-1]) if self.table else (self.names, self.types)

@@ -55,6 +55,14 @@ def test_functions_give_the_same_rows_in_both_executors(sql: SqlSession, query: 
     assert "Executor: rows" in str(sql.execute("EXPLAIN " + query).fetchall())
 
 
+def test_the_state_of_a_sequence_is_read_once_by_the_row_executor(sql: SqlSession) -> None:
+    sql.execute("CREATE SEQUENCE counter START 7")
+    query = "SELECT last_value, nextval('counter') FROM generate_series(1, 3) n LEFT JOIN counter ON last_value > n"
+    assert "Executor: rows" in str(sql.execute("EXPLAIN SELECT last_value FROM counter").fetchall())
+    assert sql.execute(query).fetchall() == [(7, 7), (7, 8), (7, 9)]
+    assert sql.execute(query).fetchall() == [(9, 10), (9, 11), (9, 12)]
+
+
 def test_a_long_series_takes_the_vector_executor(sql: SqlSession) -> None:
     query = "SELECT sum(x) FROM generate_series(1, 1000000) AS s (x)"
     assert "Executor: vector" in str(sql.execute("EXPLAIN " + query).fetchall())
