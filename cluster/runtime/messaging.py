@@ -140,10 +140,8 @@ class Messaging:
         """Return the nodes that have been connected since the last call, or on the same detour. Call it at each
         tick."""
         reachable = self.routes.update(self.connected(), now)
-        if news := self.routes.take_news():
-            body = encode([news[1]])
-            for node in news[0]:
-                self._send_control(node, LINKS, body)
+        for node, states in self.routes.take_news():
+            self._send_control(node, LINKS, encode([states]))
         return reachable
 
     def relay(self, relayed: Relayed) -> Sequence[Received]:

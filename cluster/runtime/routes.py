@@ -4,13 +4,17 @@ Each node tells its neighbours which links it has, and passes on what it hears o
 its ends list it. Two nodes whose link has been cut for DETOUR_S say so, and then use the shortest path between them;
 both compute the same one. It takes the word of both, since a node that is only held up lists no new link either.
 
+A state is passed on only to neighbours that its node does not tell itself. All states go to a new neighbour, and while
+a link is cut to one neighbour after the other, in case a message was lost.
+
 A path takes the place of a connection. So a change of path counts as a lost connection, and a frame that comes by an
 earlier path is dropped. A node of 0.3.0 lists no links, and so is on no path.
 """
 
 from __future__ import annotations
 
-from collections import deque
+from collections import defaultdict, deque
+from collections.abc import Iterable
 from itertools import combinations, pairwise
 from math import inf
 
@@ -19,7 +23,7 @@ from msgspec.structs import replace
 from phantomdb.cluster.frames import LinkState, LinkStates
 
 DETOUR_S = 1.2  # longer than the time by which nodes differ in noticing that another has gone or come
-RESEND_S = 2.0  # while a link is cut, in case a message was lost
+RESEND_S = 2.0
 Path = tuple[int, ...]
 
 
@@ -39,7 +43,7 @@ class Routes:
         self._states = {node: LinkState(0, {})}
         self._direct: set[int] = set()
         self._heard: set[int] = set()  # the neighbours that have sent their states on the present connection
-        self._owed: set[int] = set()  # the neighbours that lack something of this node's states
+        self._owed: defaultdict[int, set[int]] = defaultdict(set)  # by neighbour: the nodes whose states it lacks
         self._reached = {node}
         self._cut_since: dict[tuple[int, int], float] = {}
         self._paths: dict[int, Path] = {}  # the detours, and those that are not in use yet
@@ -55,9 +59,9 @@ class Routes:
             if known is None or _recency(state) > _recency(known):
                 self._store(node, replace(known, version=state.version + 1) if known and node == self.node else state)
             elif state != known:
-                self._owed.add(message.sender)
+                self._owed[message.sender].add(node)
         if message.sender in self._states and self.node not in self._states[message.sender].links:
-            self._owed.add(message.sender)
+            self._owed[message.sender].add(self.node)
 
     def note_loss(self, neighbour: int) -> None:
         """Record that a frame of others could not be passed on, so that they take their path for broken."""
@@ -72,8 +76,8 @@ class Routes:
         """Take the nodes that have been connected since the last call, and return those that have been reachable."""
         if direct != self._direct:
             self._heard -= self._direct - direct
-            self._owed |= direct - self._direct
-            self._direct = direct
+            new, self._direct = direct - self._direct, direct
+            self._owe_all(new)
         own, linked = self._states[self.node], direct & self._heard
         if linked != own.links.keys():
             version = own.version + 1
@@ -84,8 +88,9 @@ class Routes:
         self._list_missed(now)
         if now >= self._resend_at:
             self._resend_at = now + RESEND_S
-            if self._cut_since or any(not self._is_link(self.node, node) for node in direct):
-                self._owed |= direct
+            self._owe_all(node for node in direct if not self._is_link(self.node, node))
+            if self._cut_since and direct:
+                self._owe_all([sorted(direct)[(self.node + int(now / RESEND_S)) % len(direct)]])
         self.is_due = False
         if not (self._cut_since or self.cut_links):
             return direct
@@ -101,17 +106,24 @@ class Routes:
         self.is_due = bool(changed) or len(self._paths) > len(states[self.node].missed)
         return (direct | self.detours.keys()) - changed
 
-    def take_news(self) -> tuple[list[int], LinkStates] | None:
-        """Return the neighbours that are to be sent this node's states, and these."""
-        if not self._owed:
-            return None
-        targets, self._owed = sorted(self._owed & self._direct), set()
-        nodes = sorted((self._reached | self._direct) & self._states.keys())
-        return targets, LinkStates(self.node, {node: self._states[node] for node in nodes})
+    def take_news(self) -> list[tuple[int, LinkStates]]:
+        """Return the messages that are due, each with its neighbour."""
+        news = [
+            (neighbour, LinkStates(self.node, {node: self._states[node] for node in sorted(nodes)}))
+            for neighbour, nodes in sorted(self._owed.items())
+            if neighbour in self._direct
+        ]
+        self._owed.clear()
+        return news
+
+    def _owe_all(self, neighbours: Iterable[int]) -> None:
+        for neighbour in neighbours:
+            self._owed[neighbour] |= (self._reached | self._direct) & self._states.keys()
 
     def _store(self, node: int, state: LinkState) -> None:
         self._states[node], self._is_changed = state, True
-        self._owed |= self._direct
+        for neighbour in self._direct if node == self.node else self._direct - {node, *state.links}:
+            self._owed[neighbour].add(node)
 
     def _list_missed(self, now: float) -> None:
         """Time in which this node was held up does not count: the others have had no answer from it."""

@@ -10,7 +10,7 @@ from math import inf
 import pytest
 
 from phantomdb.cluster.raft_state import Settings
-from phantomdb.cluster.runtime.routes import DETOUR_S, Routes
+from phantomdb.cluster.runtime.routes import DETOUR_S, RESEND_S, Routes
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions.history import Key
 from phantomdb.testing.transactions.simulation import SETTLE_S, TransactionSimulation, failing_on_errors
@@ -19,12 +19,14 @@ Link = tuple[int, int]
 
 
 class Mesh:
-    """Nodes that tell each other their links, without loss."""
+    """Nodes that tell each other their links."""
 
     def __init__(self, count: int) -> None:
         self.nodes = {number: Routes(number) for number in range(1, count + 1)}
         self.links, self.now = {*combinations(self.nodes, 2)}, 0.0
         self.held: set[int] = set()  # connected, but their loops do not run
+        self.deaf: set[int] = set()  # the messages for these are lost
+        self.sent = 0  # states
         self.run()
 
     def run(self, seconds: float = 2 * DETOUR_S) -> set[Link]:
@@ -37,9 +39,10 @@ class Mesh:
                     continue
                 direct = {other for link in self.links if number in link for other in link} - {number}
                 lost |= {(number, other) for other in self.nodes.keys() - routes.update(direct, self.now) - {number}}
-                targets, states = routes.take_news() or ((), None)
-                for target in targets:
-                    self.nodes[target].hear(states)
+                for target, message in routes.take_news():
+                    self.sent += len(message.states)
+                    if target not in self.deaf:
+                        self.nodes[target].hear(message)
         return lost
 
 
@@ -81,6 +84,25 @@ def test_a_node_that_is_held_up_before_it_has_listed_a_new_link_is_not_lost() ->
     assert not mesh.run() and not mesh.nodes[2].cut_links
     mesh.held = set()
     assert not mesh.run() and not any(routes.detours for routes in mesh.nodes.values())
+
+
+def test_a_restart_costs_a_few_states_for_each_pair_of_nodes() -> None:
+    mesh = Mesh(12)
+    whole, mesh.sent = mesh.links, 0
+    mesh.nodes[1], mesh.links = Routes(1), {link for link in whole if 1 not in link}
+    mesh.run(0.2)
+    mesh.links = whole
+    mesh.run()
+    assert mesh.sent < 10 * 12**2 and not mesh.run()
+
+
+def test_a_node_that_has_missed_the_news_of_a_cut_learns_of_it() -> None:
+    mesh = Mesh(5)
+    mesh.links, mesh.deaf = mesh.links - {(1, 2)}, {1, 3}
+    mesh.run()
+    mesh.deaf = set()
+    mesh.run(4 * RESEND_S)
+    assert all(routes.cut_links == [(1, 2)] for routes in mesh.nodes.values())
 
 
 @contextmanager
