@@ -101,6 +101,7 @@ def _may_delegate(executor: QueryExecutor, program: ChangeProgram, rows: RowTran
         session.engine.store.allowed_format() >= FORMAT_OF_LARGE_VALUES  # older nodes do not know the request
         and not (transaction.is_pessimistic or transaction.core.write_count or transaction.core.routed)
         and not (session.settings.only_executor or (rows.routines is not None and rows.routines.is_replica))
+        and executor.profiles is None  # EXPLAIN ANALYZE counts the rows of its own query
         and isinstance(table, Table)
         and lies_in_groups(rows, table)
     )

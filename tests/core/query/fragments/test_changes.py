@@ -127,6 +127,10 @@ def test_a_later_statement_of_the_transaction_sees_the_change(twins: Twins) -> N
     require_same(twins)
 
 
+def test_explain_analyze_counts_the_rows(twins: Twins) -> None:
+    assert f"rows={ROWS} loops" in str(twins.sharded.sql(f"EXPLAIN ANALYZE {ALL}").fetchall())
+
+
 def test_foreign_keys_stay_off_for_a_replica(twins: Twins) -> None:
     twins.sql("SET session_replication_role = replica")
     assert not is_in_groups(twins, "DELETE FROM page")
@@ -148,6 +152,9 @@ def test_policies_hold_in_the_groups(twins: Twins) -> None:
         assert (found, bool(twins.groups.requests["own stage"])) == (expected, is_allowed)
         twins.sql("RESET ROLE")
         require_same(twins)
+    for text in ("SET ROLE clerk", "BEGIN ISOLATION LEVEL SERIALIZABLE", ALL, ALL, "COMMIT", "RESET ROLE"):
+        twins.sql(text)
+    require_same(twins)
 
 
 @pytest.mark.parametrize(
