@@ -7,7 +7,6 @@ applied to all of them. Rows hold the texts of labels and are rewritten only whe
 from __future__ import annotations
 
 from decimal import Decimal
-from functools import reduce
 from itertools import chain, repeat
 from typing import NamedTuple
 
@@ -21,8 +20,9 @@ from phantomdb.core.catalog.dependencies import parts, with_parts_replaced
 from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.dependencies import mentioning
 from phantomdb.core.catalog.kinds.renaming import replace_object
-from phantomdb.core.catalog.objects import CatalogObject, Column, Domain, Index, StoredExpression, Table
-from phantomdb.core.catalog.work import Change, ConvertColumn, DropStatistics, RebuildIndex, RowWork, UpdateRows
+from phantomdb.core.catalog.objects import CatalogObject, Domain, Index, Table
+from phantomdb.core.catalog.replaced_values import replace_by_rewriting, replace_in_place
+from phantomdb.core.catalog.work import Change, RowWork
 from phantomdb.core.errors.statements import (
     DuplicateObject,
     FeatureNotSupported,
@@ -31,7 +31,7 @@ from phantomdb.core.errors.statements import (
     of_both,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.values import BOOL, Enumeration, Type
+from phantomdb.core.values import Enumeration, Type
 from phantomdb.core.values.numbers import EXACT
 
 
@@ -141,32 +141,13 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
             continue
         is_computed = any(_uses(column.generated, renamed) for column in table.columns)
         if not is_computed and can_change_in_place(catalog, table, {column.id for column in columns}):
-            work += _relabelling(table, columns, renamed, old, new)
+            stale = [index for index in table.indexes if _may_depend_on_texts(index, table, renamed)]
+            change = replace_in_place(catalog, table, columns, old, new, stale)
         else:
-            stored = replace(table, columns=tuple([replace(column, missing=None) for column in table.columns]))
-            catalog = catalog.with_object(stored)
-            first, *others = [(column.id, _renamed(column, old, new)) for column in columns]
-            work.append(ConvertColumn(before.table(table.id), stored, *first, tuple(others)))
+            change = replace_by_rewriting(catalog, before.table(table.id), columns, old, new)
+        catalog = change.catalog
+        work += change.work
     return Change(catalog, tuple(work))
-
-
-def _relabelling(table: Table, columns: list[Column], enumeration: Enumeration, old: str, new: str) -> list[RowWork]:
-    """The work that changes only the rows that have the label."""
-    values = tuple([(column.id, _renamed(column, old, new)) for column in columns])
-    condition = reduce(lambda a, b: plan.Call(BOOL, "or", (a, b)), [_has_label(column, old, new) for column in columns])
-    stale = [index for index in table.indexes if _may_depend_on_texts(index, table, enumeration)]
-    return [
-        UpdateRows(table.id, values, condition),
-        DropStatistics(table.id),
-        *[RebuildIndex(table.id, index.id) for index in stale],
-    ]
-
-
-def _has_label(column: Column, old: str, new: str) -> plan.Expression:
-    value = plan.Column(column.type, column.id, column.name)
-    if column.type.element is None:
-        return plan.Call(BOOL, "=", (value, plan.Literal(column.type, old)))
-    return plan.Call(BOOL, "<>", (value, _renamed(column, old, new).bound))
 
 
 def _may_depend_on_texts(index: Index, table: Table, enumeration: Enumeration) -> bool:
@@ -181,16 +162,6 @@ def _may_depend_on_texts(index: Index, table: Table, enumeration: Enumeration) -
 
 def _enumeration_of(type_: Type) -> Enumeration | None:
     return type_.enumeration if type_.element is None else _enumeration_of(type_.element)
-
-
-def _renamed(column: Column, old: str, new: str) -> StoredExpression:
-    """The column's value, with the new label instead of the old one."""
-    value, type_ = plan.Column(column.type, column.id, column.name), column.type
-    item = type_.element or type_
-    labels = plan.Literal(item, old), plan.Literal(item, new)
-    if type_.element is not None:
-        return StoredExpression("", plan.Call(type_, "array_replace", (value, *labels)))
-    return StoredExpression("", plan.Case(type_, ((plan.Call(BOOL, "=", (value, labels[0])), labels[1]),), value))
 
 
 def _uses(item: CatalogObject | object, enumeration: Enumeration) -> bool:

@@ -170,6 +170,22 @@ class Regdictionary(_BuiltInName):
             return UNACCENT
         return self.name_of(int(text)) if _is_oid(text) else configurations.dictionary(text).name
 
+    def format(self, value: str) -> str:
+        """`unaccent` has its extension's schema unless that is in the search path. A dump depends on it."""
+        now = context.current()
+        catalog: Any = now.catalog if value == UNACCENT else None
+        if catalog is None or (database := catalog.database(now.database)) is None:
+            return value
+        from phantomdb.core.catalog.extensions import schemas_of_extensions
+        from phantomdb.core.functions.text.quoting import quote_ident
+
+        schema = schemas_of_extensions(catalog, database.id)[UNACCENT]
+        return value if schema in ("pg_catalog", *now.search_path) else f"{quote_ident(schema)}.{value}"
+
+    def cast_to(self, target: Type) -> Cast | None:
+        """The cast to text gives the name alone, since an index may have it."""
+        return Cast(Context.ASSIGNMENT, str) if target.is_text else super().cast_to(target)
+
 
 def _is_oid(text: str) -> bool:
     return text.isascii() and text.isdigit() and len(text) <= 10

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core.catalog import names as catalog_names
+from phantomdb.core.catalog.alteration import can_change_in_place
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import with_parts_replaced
-from phantomdb.core.catalog.objects import SearchConfiguration, Table
+from phantomdb.core.catalog.dependencies import index_columns_of, parts, with_parts_replaced
+from phantomdb.core.catalog.objects import Column, SearchConfiguration, Table
+from phantomdb.core.catalog.replaced_values import replace_by_rewriting, replace_in_place
 from phantomdb.core.catalog.work import Change, RowWork
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
@@ -22,10 +24,10 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
-from phantomdb.core.query.notices import warning
 from phantomdb.core.text_search import tokens
 from phantomdb.core.text_search.configurations import NAMES, UNACCENT, bare_name, configuration, dictionary
 from phantomdb.core.text_search.oids import PARSER
+from phantomdb.core.values import Type
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, name_in, only, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.routines.replacing import with_changed_indexes
@@ -71,7 +73,6 @@ def bind_create_configuration(ddl: DdlContext, node: pg.DefineStmt) -> None:
 
 
 def _dictionary(ddl: DdlContext, path: list[pg.Node]) -> str:
-    """A dump of ours names `unaccent` without its schema."""
     if names_of(path)[-1] == UNACCENT and UNACCENT in ddl.names.extensions:
         return UNACCENT
     return dictionary(_text(path)).name
@@ -102,16 +103,20 @@ def bind_alter_configuration(ddl: DdlContext, node: pg.AlterTSConfigurationStmt)
     ddl.add(lambda catalog: Change(catalog.with_object(altered)))
 
 
-def with_configurations_followed(before: Catalog, change: Change, notices: list[str]) -> Change:
-    """Gives all stored plans the new names and mappings of configurations, and builds the indexes over them again."""
-    catalog, builds, values = change.catalog, list[RowWork](), dict[object, str]()
+def with_configurations_followed(before: Catalog, change: Change) -> Change:
+    """Gives all stored plans and rows the new names and mappings of configurations, and builds the indexes over them
+    again."""
+    catalog, work, builds, values = change.catalog, list(change.work), list[RowWork](), dict[str, str]()
     for old in [item for item in before.objects.values() if isinstance(item, SearchConfiguration)]:
-        if (new := catalog.regconfig(old.id)) is not None and new != before.regconfig(old.id):
-            values[before.regconfig(old.id)], database = new, before.database_of(old)
+        if (new := catalog.regconfig(old.id)) and (earlier := before.regconfig(old.id)) and new != earlier:
+            values[earlier], database = new, before.database_of(old)
+
+    def followed(value: Any) -> Any:
+        return list(map(followed, value)) if isinstance(value, list) else values.get(value, value)
 
     def replacement(part: Struct) -> plan.Literal | None:
-        if isinstance(part, plan.Literal) and part.type.name == "regconfig" and part.value in values:
-            return replace(part, value=values[part.value])
+        if isinstance(part, plan.Literal) and part.type.innermost.name == "regconfig":
+            return None if (value := followed(part.value)) == part.value else replace(part, value=value)
         return None
 
     for item in [item for item in catalog.objects.values() if values and catalog.database_of(item) == database]:
@@ -119,6 +124,30 @@ def with_configurations_followed(before: Catalog, change: Change, notices: list[
             if isinstance(item, Table):
                 after = with_changed_indexes(catalog, item, after, builds, 0)
             catalog = catalog.with_object(after)
-        if isinstance(item, Table) and any(column.type.name == "regconfig" for column in item.columns):
-            notices.append(warning(f'rows of "{item.name}" keep a configuration as it was: assign it to them again'))
-    return change._replace(catalog=catalog, work=(*change.work, *builds))
+        if isinstance(item, Table) and (columns := _columns_with_configurations(item)):
+            for earlier, new in values.items():
+                catalog, rewriting, _ = _with_rows_followed(catalog, item, columns, earlier, new)
+                work += rewriting
+    return change._replace(catalog=catalog, work=(*work, *builds))
+
+
+def _columns_with_configurations(table: Table) -> list[Column]:
+    """Raises FeatureNotSupported for one whose values could not follow a change."""
+    columns = []
+    for column in table.columns:
+        if (column.type.element or column.type).name == "regconfig":
+            columns.append(column)
+        elif any(isinstance(part, Type) and part.name == "regconfig" for part in parts(column.type)):
+            raise FeatureNotSupported(
+                f'cannot change a text search configuration: column "{column.name}" of table "{table.name}" stores '
+                "regconfig inside a composite type or a nested array"
+            )
+    return columns
+
+
+def _with_rows_followed(catalog: Catalog, before: Table, columns: list[Column], old: str, new: str) -> Change:
+    numbers, table = {column.id for column in columns}, catalog.table(before.id)
+    if any(column.generated for column in table.columns) or not can_change_in_place(catalog, before, numbers):
+        return replace_by_rewriting(catalog, before, columns, old, new)
+    stale = [index for index in table.indexes if index in before.indexes and numbers & index_columns_of(index)]
+    return replace_in_place(catalog, table, columns, old, new, stale)

@@ -306,7 +306,7 @@ def _followed(
     if statement.kind == "AlterTSConfigurationStmt" or _object_type(statement.node) in _MAY_NAME_CONFIGURATIONS:
         from phantomdb.frontends.sql.definitions.search_configurations import with_configurations_followed
 
-        change = with_configurations_followed(catalog, change, sql.notices)
+        change = with_configurations_followed(catalog, change)
     if statement.kind in ("RenameStmt", "AlterObjectSchemaStmt"):
         return change._replace(catalog=with_relations_renamed(catalog, change.catalog, search_path))
     return change._replace(catalog=with_relations_qualified(catalog, change.catalog, statement, search_path))

@@ -69,5 +69,7 @@ def test_pg_dump_works_with_jobs(db: phantomdb.Database, port: int, programs: Pa
     url, folder = f"postgresql://any@127.0.0.1:{port}", tmp_path / "dump"
     subprocess.run([programs / "pg_dump", "--jobs=2", "-Fd", "-f", folder, f"{url}/main"], check=True)
     subprocess.run([programs / "pg_restore", "--exit-on-error", "-d", f"{url}/copy", folder], check=True)
+    script = subprocess.run([programs / "pg_restore", "-f", "-", folder], check=True, capture_output=True).stdout
+    assert b"FOR word WITH public.unaccent, simple" in script  # PostgreSQL restores without a search path
     found = db.session("copy").sql("SELECT to_tsvector(language, name), at, latitude(place) FROM a, b")
     assert found.fetchall() == [("'creme':1", "(1,2)", 0)]
