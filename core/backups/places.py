@@ -48,6 +48,10 @@ class Place(Protocol):
         """Removes a file, which need not exist."""
 
 
+class GivenPlaces(dict[str, Place]):
+    """The places that a server has been given for one database, by name."""
+
+
 def place_at(text: str, original: str | None = None) -> Place:
     """Returns the folder or bucket that the text names, without touching disk or network. Raises InvalidArgument if the
     text names neither. `original`: see Folder."""

@@ -37,7 +37,7 @@ class Lifetime:
             if service.options.backup_to is not None:
                 from phantomdb.server.backups.schedule import Schedules
 
-                schedules = database.queries.shared(Schedules)
+                schedules = database.queries.shared(Schedules, database.queries)
                 self.backups = stack.enter_context(schedules.running(database.store, service.options, service.host))
                 if is_embedded:
                     atexit.register(self.close)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.backups.parts import Order, Written, carry_out
+from phantomdb.core.backups.places import GivenPlaces
 from phantomdb.core.errors import InvalidArgument, PhantomError
 
 if TYPE_CHECKING:
@@ -47,11 +48,9 @@ class GroupBackups:
 
     def _write(self, _node: int, request: tuple[int, Order]) -> Written:
         """A node writes only to a place that it was given itself."""
-        from phantomdb.server.backups.schedule import Schedules  # most nodes start without it
-
         (group, order), engine = request, self._engine()
         self._transactions.agent.leaderships.of(group)  # raises Elsewhere
-        if (place := engine.shared(Schedules).place_named(order.place)) is None:
+        if (place := engine.shared(GivenPlaces).get(order.place)) is None:
             raise InvalidArgument("this node has not been given that place for backups")
         self._catch_up()
         return carry_out(engine.store, place, order)

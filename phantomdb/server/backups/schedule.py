@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from phantomdb.core.backups.contents import Contents
-from phantomdb.core.backups.places import PATIENCE_S, Place, place_at
+from phantomdb.core.backups.places import PATIENCE_S, GivenPlaces, place_at
 from phantomdb.core.backups.writer import NoRoomForBase, Writer
 from phantomdb.core.errors import DiskFull, FeedLost, FileAlreadyExists, PhantomError, SnapshotTooOld, StorageError
 from phantomdb.core.errors.statements import FeatureNotSupported
@@ -22,6 +22,7 @@ from phantomdb.core.storage.history import note_home
 from phantomdb.core.storage.timestamps import moment_of
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.storage.history import History
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.server.cluster.database_host import DatabaseHost
@@ -257,13 +258,10 @@ class Schedules:
     """The running schedules of one database. Applications that name the same place share one, since two writers would
     take it from each other; uvicorn.run("main:app"), for one, makes the application twice."""
 
-    def __init__(self) -> None:
-        self._mutex = threading.Lock()
+    def __init__(self, engine: QueryEngine) -> None:
+        self._mutex, self._given = threading.Lock(), engine.shared(GivenPlaces)
         self._by_place: dict[str, Schedule] = {}
         self._users: Counter[str] = Counter()
-
-    def place_named(self, name: str) -> Place | None:
-        return None if (schedule := self._by_place.get(name)) is None else schedule.place
 
     @contextmanager
     def running(self, store: LocalStore, options: ServerOptions, host: DatabaseHost | None) -> Iterator[Schedule]:
@@ -271,6 +269,7 @@ class Schedules:
         name = new.place.name
         with self._mutex:
             if (schedule := self._by_place.setdefault(name, new)) is new:
+                self._given[name] = new.place
                 new.start()
             elif _times(schedule.options) != _times(options):
                 log.warning("another application already makes backups to %s; its backup_..._s options hold", name)
@@ -281,6 +280,7 @@ class Schedules:
             with self._mutex:
                 self._users[name] -= 1
                 if not self._users[name]:
+                    del self._given[name]
                     self._by_place.pop(name).close()
 
 

@@ -108,7 +108,7 @@ def test_the_nodes_that_have_the_place_write_their_parts_of_a_base(
     hosts = [node.host for number, node in three.nodes.items() if number != without_place]
     with ExitStack() as stack:
         schedules = [
-            stack.enter_context(host.database.queries.shared(Schedules).running(host.database.store, options, host))
+            stack.enter_context(Schedules(host.database.queries).running(host.database.store, options, host))
             for host in hosts
         ]
         eventually(has_base_by_two_nodes)
