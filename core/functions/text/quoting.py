@@ -166,6 +166,7 @@ scalar(
     is_made_for_types=True,
     is_stable_in_postgresql=True,
     writes_arguments=True,
+    is_linear=True,  # it leaves a long text to a thread
 )
 
 

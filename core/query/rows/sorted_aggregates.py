@@ -12,7 +12,7 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Overload
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import VOLATILE, facts
-from phantomdb.core.values import Kind
+from phantomdb.core.values import DOUBLE, Kind
 from phantomdb.core.values.ordering import sort_key
 
 
@@ -45,10 +45,16 @@ def inputs_of(call: plan.AggregateCall) -> list[plan.Expression]:
 
 def _places(call: plan.AggregateCall) -> Iterator[int]:
     """Yields the position of each key of ORDER BY among the inputs."""
-    further = count(len(call.arguments))
+    further, arguments = count(len(call.arguments)), call.arguments
     for key in call.order_by:
-        is_argument = key.expression in call.arguments and not facts(key.expression).traits & VOLATILE
-        yield call.arguments.index(key.expression) if is_argument else next(further)
+        if facts(key.expression).traits & VOLATILE:
+            yield next(further)
+        elif key.expression in arguments:
+            yield arguments.index(key.expression)
+        elif call.operation is Operation.INTERPOLATED_PERCENTILE and arguments[-1] == plan.Cast(DOUBLE, key.expression):
+            yield len(arguments) - 1  # numbers keep their order as floats
+        else:
+            yield next(further)
 
 
 def takes_stored(call: plan.AggregateCall) -> bool:

@@ -9,6 +9,7 @@ cdef class PlanFields:
     cdef public object bound, row, type
     cdef public RowExpression arguments, evaluate
     cdef public bint is_volatile, needs_context
+    cdef bint is_brief               # may_run_inline() has said so
     cpdef bint fits(self, FrameFields frame) except -1
 
 cdef class StatementRuns:

@@ -70,8 +70,8 @@ cdef class ExpressionRuns(StatementRuns):
         planned = StatementRuns._plan(self, frame)
         if planned.evaluate is None:
             return self._value_of_query(frame, planned)
-        if is_inline() and not planned.may_run_inline():
-            require_thread()
+        if not planned.is_brief and is_inline():
+            planned.is_brief = planned.may_run_inline() or require_thread()
         if planned.needs_context:
             return self._value_in_context(frame, planned), planned.type
         return planned.evaluate.value(frame.values), planned.type

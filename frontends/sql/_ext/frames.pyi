@@ -10,6 +10,7 @@ from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import Composite, Type
 from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.routines.frame import Variable
 
 class FrameFields:
     """The base of Frame (routines/frame.py)."""
@@ -34,6 +35,8 @@ class FrameFields:
         types: list[Type | None],
         result: Type,
     ) -> None: ...
+    def outputs(self, variables: tuple[Variable, ...]) -> object:
+        """Returns the result that OUT parameters make."""
 
 class Destination:
     """Assigns to a Target (routines/frame.py), as Frame.assign() does."""

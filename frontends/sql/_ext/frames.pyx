@@ -31,12 +31,23 @@ cdef class FrameFields:
 
     cdef int turn(self) except -1:
         admitted(None)
-        if (cancellation := self.session.cancellation) is not None:
-            cancellation.check()
         self.turns += 1
-        if self.turns % TURNS_BETWEEN_PAUSES == 0:
+        cdef bint pauses = self.turns % TURNS_BETWEEN_PAUSES == 0
+        cancellation = self.session.cancellation
+        if cancellation is not None and (pauses or cancellation.is_cancelled or cancellation.deadline is not None):
+            cancellation.check()
+        if pauses:
             self.pause()
         return 0
+
+    def outputs(self, tuple variables not None):
+        cdef list row = []
+        for variable in variables:
+            value, type_ = self.values[variable.slot], self.types[variable.slot]
+            if len(variables) == 1 and (type_ is self.result or type_ == self.result):
+                return value
+            row.append(value if type_ is None or type_.composite is None else self.sql_value(variable.slot))
+        return tuple(row)
 
 
 @cython.final

@@ -1,5 +1,5 @@
 """The calls of a function, from its arguments to its result: the base of Entry (routines/run.py)."""
-from phantomdb.core._ext.rows.spilling.spool cimport new_spool
+from phantomdb.core._ext.rows.spilling.spool cimport Spool, new_spool
 
 from .frames cimport FrameFields
 
@@ -37,7 +37,7 @@ cdef class FunctionRuns:
         FunctionRuns.run(self, frame, "")
         if self._has_domains or not (self._is_set or frame.returned):
             self._complete(frame)
-        return frame.returned
+        return (<Spool> frame.returned).contents() if type(frame.returned) is Spool else frame.returned
 
     cpdef run(self, FrameFields frame, author):
         cdef list frames = frame.sql.frames

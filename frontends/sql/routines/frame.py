@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
+from operator import itemgetter
 from typing import Any, NamedTuple, NoReturn
 
 from phantomdb.core import context
@@ -162,6 +163,9 @@ class Frame(FrameFields):
     def check_widths(self, sources: int, targets: int) -> None:
         check_widths(self, sources, targets)
 
+    def sql_value(self, slot: int) -> object:
+        return sql_value(self.values[slot], self.types[slot] or TEXT)
+
     def text_of(self, target: Target) -> str | None:
         value, type_ = self.values[target.variable.slot], self.types[target.variable.slot] or TEXT
         if value is not None and target.field is not None:
@@ -236,6 +240,14 @@ def sql_value(value: Any, type_: Type) -> Any:
 def converted(value: object, source: Type, target: Type) -> object:
     """Returns a held value as one of another type: by the cast for assignments, or else by way of its text."""
     return value if value is None or source is target else converter(source, target)(value)
+
+
+def first_as(source: Type, target: Type) -> Callable[[Row], object]:
+    """Returns what makes a held value of type `target` of a row's first column."""
+    if source.composite is not None or source.element is not None:
+        return lambda row: converted(held_value(row[0], source), source, target)
+    convert = None if source is target else _needed(converter(source, target))
+    return itemgetter(0) if convert is None else lambda row: None if row[0] is None else convert(row[0])
 
 
 def _needed(convert: Conversion) -> Conversion | None:

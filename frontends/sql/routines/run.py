@@ -46,12 +46,21 @@ from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.routines.calls import bind_procedure
 from phantomdb.frontends.sql.routines.declarations import Declared
 from phantomdb.frontends.sql.routines.embedded import embedded, unplaced
-from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Variable, converted, held_value, sql_value
+from phantomdb.frontends.sql.routines.frame import (
+    FOUND,
+    Frame,
+    Namespace,
+    Variable,
+    converted,
+    first_as,
+    held_value,
+    sql_value,
+)
 from phantomdb.frontends.sql.routines.inlining import result_types
 from phantomdb.frontends.sql.routines.origins import calls_at
 from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.routines.parse import parse_body
-from phantomdb.frontends.sql.routines.statements import Compiler, Returns, Run, outputs_of
+from phantomdb.frontends.sql.routines.statements import Compiler, Returns, Run
 from phantomdb.frontends.sql.settings import joined_value, overridden
 from phantomdb.frontends.sql.syntax.parse import Statement, split
 
@@ -149,7 +158,7 @@ class Entry(FunctionRuns):
         if not self._is_set and not frame.returned:
             if not outputs and signature.result != VOID:
                 raise NoReturn
-            frame.returned.append(outputs_of(frame, outputs) if outputs else "")
+            frame.returned.append(frame.outputs(outputs) if outputs else "")
         if self._has_domains:
             for value in frame.returned:
                 frame.require_domains(value, signature.result, signature.result_domain)
@@ -295,7 +304,7 @@ def _result_of_row(function: Function, signature: Signature, last: Result, row: 
     first = last.types[0]
     if first == wanted and wanted.composite is None:
         return itemgetter(0)
-    return lambda values: converted(held_value(values[0], first), first, wanted)
+    return first_as(first, wanted)
 
 
 def _run_as_defined(function: Function, program: Program, frame: Frame, author: str) -> None:

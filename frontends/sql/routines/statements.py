@@ -29,7 +29,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.query.result import PART_ROWS, Result, Row
 from phantomdb.core.query.rows.paused import LazyRows
-from phantomdb.core.values import INT, RECORD, TEXT, Type
+from phantomdb.core.values import INT, RECORD, Type
 from phantomdb.frontends.sql._ext import steps
 from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql._ext.steps import Jump
@@ -51,11 +51,10 @@ from phantomdb.frontends.sql.routines.frame import (
     Namespace,
     Target,
     Variable,
-    converted,
     converter,
     dimensions,
+    first_as,
     held_value,
-    sql_value,
 )
 from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, Declaration, split_assignment
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of, part
@@ -76,13 +75,6 @@ class Returns(NamedTuple):
     is_set: bool = False
     outputs: tuple[Variable, ...] = ()
     nothing: str = ""
-
-
-def outputs_of(frame: Frame, outputs: Sequence[Variable]) -> object:
-    """Returns the result that OUT parameters make."""
-    if len(outputs) == 1 and frame.result == frame.types[outputs[0].slot]:
-        return frame.values[outputs[0].slot]
-    return tuple([sql_value(frame.values[item.slot], frame.types[item.slot] or TEXT) for item in outputs])
 
 
 class Compiler:
@@ -341,7 +333,7 @@ class Compiler:
             return steps.Return(_expression(node["expr"], names), is_next=True)
 
         def run(frame: Frame) -> None:
-            frame.returned.append(outputs_of(frame, outputs))
+            frame.returned.append(frame.outputs(outputs))
 
         return run
 
@@ -689,8 +681,7 @@ def _as_result(frame: Frame, result: Result, row: Type) -> Callable[[Row], objec
         raise DatatypeMismatch("structure of query does not match function result type")
     if wanted.composite is not None:
         return converter(row, wanted)
-    first = result.types[0]
-    return lambda values: converted(held_value(values[0], first), first, wanted)
+    return first_as(result.types[0], wanted)
 
 
 def _no_case(_frame: Frame) -> None:

@@ -9,6 +9,8 @@ from random import Random
 import pytest
 
 from phantomdb.core._ext.kernels import texts
+from phantomdb.core._ext.rows.work_limit import limited
+from phantomdb.core._ext.values.giving_up import WouldBlock
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.values import INT, TEXT
 from tests.support.oracles import texts as oracle
@@ -77,3 +79,12 @@ def test_values_are_joined_and_filled_in(seed):
         assert_same(resolve("format", types).overload.python, partial(oracle.format_values, writers), template, *values)
         separator = chance.choice([None, "", ", "])
         assert_same(resolve("concat_ws", types).overload.python, oracle.concat_ws(writers), separator, *values)
+
+
+@pytest.mark.parametrize("template", ["%20000s", "%1$s" * 2000, " " * 20_000], ids=["wide", "repeated", "long"])
+def test_format_leaves_a_long_text_to_a_thread(seed, template):
+    call = resolve("format", (TEXT, TEXT)).overload.python
+    assert limited(call, "%I", "a b") == '"a b"'
+    assert len(call(template, "ten digits")) == 20_000
+    with pytest.raises(WouldBlock):
+        limited(call, template, "ten digits")

@@ -252,3 +252,22 @@ def test_a_program_may_change_the_values_that_it_gets(text: str) -> None:
 
 def test_a_name_that_no_document_can_have_is_passed_over() -> None:
     assert document.decode_members(document.encode({"a": 1, "b": 2}), ("\ud800", "b", "c")) == {"b": 2}
+
+
+@pytest.mark.parametrize(
+    ("call", "expected"),
+    [
+        ("sum(CASE WHEN id < 3 THEN v WHEN id = 3 THEN 0.125 END)", "10.625"),
+        ("max(coalesce(v, 1e40))", "1" + "0" * 40),
+        ("min(v)", "-1.00"),
+        ("var_pop(coalesce(v, 0))", "13.6718750000000000"),
+        ("count(CASE WHEN id > 1 THEN v END)", "2"),
+        ("percentile_cont(0.25) WITHIN GROUP (ORDER BY v DESC)", "5.25"),
+        ("array_agg(v ORDER BY v DESC)", "{NULL,8.5,2,-1.00}"),
+        ("array_agg(id ORDER BY v, id)", "{4,1,2,3}"),
+    ],
+)
+def test_aggregates_take_numerics_as_they_are_stored(call, expected):
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE t (id int, v numeric); INSERT INTO t VALUES (1, 2), (2, 8.5), (3, NULL), (4, -1.00)")
+        assert db.sql(f"SELECT ({call})::text FROM t").scalar() == expected

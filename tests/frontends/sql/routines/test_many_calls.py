@@ -223,3 +223,20 @@ def test_a_handler_in_a_trigger_undoes_what_its_block_has_written(db: phantomdb.
         db.sql("INSERT INTO n VALUES (?)", [number])
     assert values(db, "SELECT i FROM log ORDER BY i") == [number for number in numbers if number % 5]
     assert values(db, "SELECT i FROM n WHERE i < 0") == [-159]
+
+
+def test_a_statement_follows_a_function_that_is_replaced_between_its_calls():
+    with phantomdb.open(":memory:") as db:
+        db.sql("""CREATE FUNCTION now_is() RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN 0; END $$;
+            CREATE FUNCTION make_it(n int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN EXECUTE format(
+            'CREATE OR REPLACE FUNCTION now_is() RETURNS int LANGUAGE plpgsql AS %L', 'BEGIN RETURN ' || n || '; END');
+            RETURN n; END $$""")
+        assert db.sql("SELECT now_is(), make_it(n) FROM generate_series(1, 3) n").fetchall() == [(0, 1), (1, 2), (2, 3)]
+
+
+def test_each_call_of_a_generic_function_in_a_statement_has_its_own_types():
+    with phantomdb.open(":memory:") as db:
+        db.sql("""CREATE FUNCTION kind(x anyelement) RETURNS text LANGUAGE plpgsql
+            AS $$ BEGIN RETURN pg_typeof(x)::text; END $$""")
+        rows = db.sql("SELECT kind(n), kind(n::text) FROM generate_series(1, 2) n").fetchall()
+        assert rows == [("integer", "text")] * 2
