@@ -33,13 +33,13 @@ cdef object _same = same, MISSING = object()
 
 def windowed(functions, Py_ssize_t sorted_count, rows, bint is_all):
     cdef Py_ssize_t first = 0, known = len(rows), number
-    cdef _Window window
+    cdef _Window window = None, before
     cdef bint is_as_given = True
     cdef list sharing = []
     items = rows
     for number, function in enumerate(functions):
-        window = _Window(function, first)
-        if sharing and not (function.follows_order and window.partition_count == (<_Window> sharing[0]).partition_count):
+        before, window = window, _Window(function, first)
+        if sharing and not (function.follows_order and window.partition_count == before.partition_count):
             items, sharing = _computed(sharing, items), []
         if not (number < sorted_count or function.follows_order or (is_as_given and not window.keys)):
             items, is_as_given = in_order(window, items, is_as_given), False
