@@ -12,7 +12,7 @@ from phantomdb.core.query.sessions.transaction_state import TransactionState
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.tables.rows import RowTransaction
 
-T = TypeVar("T")
+_T = TypeVar("_T")
 
 class SettingsFields:
     values: dict[str, str]
@@ -47,11 +47,11 @@ class SessionFields:
     def nested(
         self,
         rows: RowTransaction,
-        function: Callable[..., T],
+        function: Callable[..., _T],
         is_enclosed: bool,
         may_write: bool = True,
         arguments: tuple[object, ...] = (),
-    ) -> T:
+    ) -> _T:
         """Calls `function`, whose statements run inside the running one, in the transaction of the unguarded `rows`.
         They end it only by outside_routines(), and their errors do not fail it. Raises StatementTooComplex if routines
         are nested too deeply."""

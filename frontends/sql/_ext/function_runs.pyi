@@ -9,7 +9,7 @@ from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.routines.frame import Frame
 
 class FunctionRuns:
-    """Its subclass has _held(), _guard(), _run_on_terms(), _place(), _complete() and _shaped()."""
+    """Its subclass has PLACED, _held(), _guard(), _run_on_terms(), _place(), _complete() and _shaped()."""
 
     _frame_class: type[Frame]
     _result: Type

@@ -3,8 +3,6 @@ from phantomdb.core._ext.rows.spilling.spool cimport Spool, new_spool
 
 from .frames cimport FrameFields
 
-from phantomdb.core.errors.statements import QueryError
-
 
 cdef inline bint has_null(arguments) except -1:
     for argument in arguments:
@@ -48,7 +46,7 @@ cdef class FunctionRuns:
                 self._run_on_terms(frame, author)
             else:
                 self._body(frame)
-        except QueryError as error:
+        except self.PLACED as error:
             self._place(error, frame)
             raise
         finally:

@@ -103,6 +103,7 @@ class Entry(FunctionRuns):
     """What all calls of a function with one catalog have in common."""
 
     __slots__ = ("_guarded", "function", "program", "signature", "version")
+    PLACED = QueryError  # the errors that _place() gets
 
     def __init__(self, function: Function, catalog: Catalog, signature: Signature, program: Program) -> None:
         self.function, self.version, self.signature, self.program = function, catalog.version, signature, program
