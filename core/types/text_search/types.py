@@ -179,7 +179,7 @@ class Regdictionary(_BuiltInName):
         from phantomdb.core.catalog.extensions import schemas_of_extensions
         from phantomdb.core.functions.text.quoting import quote_ident
 
-        schema = schemas_of_extensions(catalog, database.id)[UNACCENT]
+        schema = schemas_of_extensions(catalog, database.id).get(UNACCENT, "pg_catalog")
         return value if schema in ("pg_catalog", *now.search_path) else f"{quote_ident(schema)}.{value}"
 
     def cast_to(self, target: Type) -> Cast | None:
