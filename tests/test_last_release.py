@@ -63,6 +63,7 @@ CORRECTED = {
         "client/test_url.py::test_nobody_gets_in_without_the_password"
     ],
     "what was refused now works": [
+        r"core/files/test_copy.py::test_a_bad_line_is_reported_and_nothing_is_loaded[1\ta\\\nb",
         "core/access/test_setups.py::test_what_holds_anyway_is_taken",
         "frontends/postgres/test_values.py::test_a_parameter_of_a_missing_type_is_refused_by_name",
         *[

@@ -46,6 +46,7 @@ class FileFormat(Struct, frozen=True):
     force_quote: Sequence[str] = ()  # csv: the columns of these options of COPY; * is all
     force_null: Sequence[str] = ()
     force_not_null: Sequence[str] = ()
+    doubles_quotes: bool = True  # csv: two quotes inside a quoted cell mean one, even if it `has_escapes`
     styles: Styles | None = None  # text and csv, for writing: the session's forms of dates, intervals and bytes
 
 

@@ -61,6 +61,7 @@ if TYPE_CHECKING:
 _EXTENSIONS = {"arrow.uuid": UUID_TYPE, "arrow.json": JSON}
 SAMPLE_ROWS = 512  # examined to see whether a column has few distinct values
 FEW_VALUES = 128
+SHOWN_BYTES = 100  # of a text that cannot be converted
 
 
 _TEXT_OR_NULL = {str, type(None)}
@@ -92,10 +93,16 @@ class Batch(Struct):
         """Returns one of the batch's columns as values of a type."""
         if self.is_stored:
             return python_values(type_.kind, column)
-        values: list[object] = (
-            column if self.is_converted else values_of(column, type_, self.locate, is_strict=self.is_strict)
-        )
-        return values
+        if self.is_converted:
+            values: list[object] = column
+            return values
+        try:
+            return values_of(column, type_, self.locate, is_strict=self.is_strict)
+        except QueryError as error:  # for the context of COPY
+            vars(error)["field"] = next(
+                (name for name, one in zip(self.names, self.columns, strict=True) if one is column), None
+            )
+            raise
 
     def part(self, start: int, count: int) -> Batch:
         """At most `count` rows, from `start` on."""
@@ -324,7 +331,11 @@ def _converted(
             try:
                 convert(value)
             except QueryError as error:
-                raise type(error)(f"{locate(row)}: {error}", column=error.column) from None
+                located = type(error)(f"{locate(row)}: {error}", column=error.column)
+                if isinstance(value, str):  # for the context of COPY, cut as by PostgreSQL
+                    start = value[:SHOWN_BYTES].encode(errors="replace")[:SHOWN_BYTES].decode(errors="ignore")
+                    vars(located)["field_text"] = start + "..." * (len(start) < len(value))
+                raise located from None
         raise
 
 

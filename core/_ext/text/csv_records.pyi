@@ -10,5 +10,13 @@ def inner_quote(records: bytes, delimiter: int, quote: int) -> int:
     """The offset of the first quote that stands inside a cell and outside of quotes, or -1."""
 
 class PlainCells:
-    def __init__(self, delimiter: int, quote: int, has_escapes: bool, is_padded: bool, escape: int = ...) -> None: ...
+    def __init__(
+        self,
+        delimiter: int,
+        quote: int,
+        has_escapes: bool,
+        is_padded: bool,
+        escape: int = ...,
+        doubles_quotes: bool = ...,
+    ) -> None: ...
     def read(self, data: bytes) -> bytes: ...

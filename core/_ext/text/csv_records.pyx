@@ -73,16 +73,20 @@ cdef class PlainCells:
 
         "say \\"hi\\""     a backslash, or another escape, before quotes: they are doubled, and \\\\ is one backslash
         1, "a, b" ,2     blanks around cells: they are dropped
+
+    Without `doubles_quotes`, "a""b" is two quoted parts, ab, as in PostgreSQL with an ESCAPE. Then only the last bytes
+    of a file may end with a quote, since the next byte decides what it means.
     """
     cdef unsigned char delimiter, quote, escape
-    cdef bint has_escapes, is_padded, is_escaped
+    cdef bint has_escapes, is_padded, doubles_quotes, is_escaped
     cdef State state
     cdef Py_ssize_t blanks               # held back: they belong to a cell only if it goes on
 
     def __init__(self, unsigned char delimiter, unsigned char quote, bint has_escapes, bint is_padded,
-                 unsigned char escape=c'\\'):
+                 unsigned char escape=c'\\', bint doubles_quotes=True):
         self.delimiter, self.quote, self.has_escapes, self.is_padded = delimiter, quote, has_escapes, is_padded
         self.escape, self.state, self.is_escaped, self.blanks = escape, AT_START, False, 0
+        self.doubles_quotes = doubles_quotes
 
     def read(self, const unsigned char[::1] data not None):
         """Rewrites the next bytes of the file."""
@@ -97,7 +101,7 @@ cdef class PlainCells:
                 if character == quote:
                     text[end] = quote
                     end += 1
-                elif character not in (self.escape, 10):
+                elif character != self.escape and not (character == 10 and self.doubles_quotes):
                     text[end] = self.escape
                     end += 1
             elif self.state == IN_QUOTES:
@@ -106,6 +110,9 @@ cdef class PlainCells:
                     continue
                 if character == quote:
                     self.state = AFTER_QUOTE
+            elif self.state == AFTER_QUOTE and character == quote and not self.doubles_quotes and end:
+                self.state, end = IN_QUOTES, end - 1
+                continue
             elif character == self.delimiter or character in (10, 13):
                 self.state, self.blanks = AT_START, 0
             elif self.is_padded and character == c' ':

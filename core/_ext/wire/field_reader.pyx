@@ -415,18 +415,32 @@ cdef int put_unescaped(const char *at, const char *end, Buffer *out) except -1:
     return put_bytes(out, at, end - at)
 
 
+cdef inline bint is_escaped(const char *start, const char *at) noexcept:
+    """Whether an odd number of backslashes stands before `at`."""
+    cdef const char *first = at
+    while first > start and (first - 1)[0] == c'\\':
+        first -= 1
+    return (at - first) % 2
+
+
+cdef inline const char *find_unescaped(const char *start, const char *end, char byte) noexcept:
+    """`end` if there is none. An escaped one that is the last byte counts, too."""
+    cdef const char *found = <const char *> memchr(start, byte, end - start)
+    while found != NULL and found + 1 < end and is_escaped(start, found):
+        found = <const char *> memchr(found + 1, byte, end - found - 1)
+    return end if found == NULL else found
+
+
 cdef int put_line(const char *at, const char *end, char delimiter, bytes null, tuple columns, object names) except -1:
     """An empty field too many at the end is passed over."""
-    cdef const char *text = end
+    cdef const char *text
     cdef Py_ssize_t count = 0
     cdef size_t start
     cdef bint has_escapes, is_null, is_sound = True
     cdef _Column column
-    while text > at and (text - 1)[0] == c'\\':
-        text -= 1
-    if (end - text) % 2:
-        raise BadFileFormat("a line break after a backslash; write \\n for one in a field")
-    if memchr(at, c'\r', end - at) != NULL:
+    if is_escaped(at, end):
+        raise BadFileFormat("a backslash ends the row; write \\n or \\r for a line break there")
+    if find_unescaped(at, end, c'\r') != end:
         raise BadFileFormat("literal carriage return found in data")
     if not is_utf8(at, end - at):
         raise CharacterNotInRepertoire("invalid byte sequence for encoding UTF8")
@@ -468,8 +482,7 @@ def text_rows(bytes block not None, form, names, Py_ssize_t first):
         raise InvalidParameterValue("the delimiter must be a single one-byte character, and no backslash")
     try:
         while at < end:
-            if (stop := <const char *> memchr(at, c'\n', end - at)) == NULL:
-                stop = end
+            stop = find_unescaped(at, end, c'\n')
             size = stop - at - (stop > at and (stop - 1)[0] == c'\r')
             if size == 2 and at[0] == c'\\' and at[1] == c'.':
                 is_ended = True

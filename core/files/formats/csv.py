@@ -38,11 +38,17 @@ class _Blocks:
         )
         self._plain = (
             PlainCells(
-                self._delimiter, self._quote[0], file_format.has_escapes, file_format.is_padded, ord(file_format.escape)
+                self._delimiter,
+                self._quote[0],
+                file_format.has_escapes,
+                file_format.is_padded,
+                ord(file_format.escape),
+                file_format.doubles_quotes,
             )
             if file_format.has_escapes or file_format.is_padded
             else None
         )
+        self._doubles_quotes = file_format.doubles_quotes
         self._left = file_format.end  # bytes that may be read; None: all
         self._above = file_format.first_line - 1  # lines still to be skipped
         self._is_at_start = True
@@ -51,6 +57,18 @@ class _Blocks:
 
     def _read(self, size: int) -> bytes:
         """Empty at the end of the file."""
+        data = self._decoded(size)
+        while self._plain is not None and data:
+            whole = bytearray(data)
+            while not self._doubles_quotes and whole.endswith(self._quote) and (more := self._decoded(1)):
+                whole += more
+            if data := self._plain.read(bytes(whole)):
+                break
+            data = self._decoded(size)
+        return data
+
+    def _decoded(self, size: int) -> bytes:
+        """The next bytes in UTF-8, without those above the first line."""
         while True:
             data = self._file.read(size if self._left is None else min(size, self._left))
             if self._left is not None:
@@ -68,8 +86,6 @@ class _Blocks:
             while self._above and data:
                 _, end, data = data.partition(b"\n" if b"\n" in data or b"\r" not in data else b"\r")
                 self._above -= len(end)
-            if self._plain is not None:
-                data = self._plain.read(data)
             if data or is_end:
                 return data
 

@@ -43,7 +43,10 @@ class TextFile:
                     f"after line {self.line}: the file is not in {self.file_format.encoding}"
                 ) from None
         if self.line == 1 and self.file_format.has_header:
-            header, _, block = block.partition(b"\n")
+            end = block.find(b"\n")
+            while _is_escaped(block, end):
+                end = block.find(b"\n", end + 1)
+            header, block = (block, b"") if end < 0 else (block[:end], block[end + 1 :])
             self.line = 2
             if self.file_format.matches_header:
                 self.match(header.rstrip(b"\r").decode(errors="replace").encode())
@@ -59,6 +62,15 @@ class TextFile:
 
 
 def _at_line_end(data: bytes) -> tuple[bytes, bytes]:
-    """(whole lines, what is left)"""
-    end = data.rfind(b"\n") + 1
-    return data[:end], data[end:]
+    """(whole rows, what is left). A line break after a backslash belongs to its field."""
+    end = data.rfind(b"\n")
+    while _is_escaped(data, end):
+        end = data.rfind(b"\n", 0, end)
+    return data[: end + 1], data[end + 1 :]
+
+
+def _is_escaped(data: bytes, at: int) -> bool:
+    first = at
+    while first > 0 and data[first - 1] == ord("\\"):
+        first -= 1
+    return (at - first) % 2 == 1

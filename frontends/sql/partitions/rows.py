@@ -13,7 +13,7 @@ from phantomdb.core.catalog.partitions.routing import Router
 from phantomdb.core.catalog.partitions.tree import descendants, partitioning_of, root_of
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported
-from phantomdb.core.files.values import Batch
+from phantomdb.core.files.values import Batch, RowInErrors
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import facts
@@ -60,6 +60,9 @@ def checked(
     holds = compile_expression(condition, positions, EvaluationContext())
     for batch in batches:
         columns = batch.values(list(types.values()))
-        if not all(map(holds, zip(*columns, strict=True))):
-            raise CheckViolation(f'new row for relation "{view.name}" violates partition constraint', table=view.name)
+        with RowInErrors(batch) as at:
+            for at.row, row in enumerate(zip(*columns, strict=True)):
+                if not holds(row):
+                    message = f'new row for relation "{view.name}" violates partition constraint'
+                    raise CheckViolation(message, table=view.name)
         yield Batch(batch.names, columns, batch.row_count, batch.locate, is_converted=True)

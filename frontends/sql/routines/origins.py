@@ -63,7 +63,9 @@ def copying_into(table: str) -> Iterator[None]:
         yield
     except QueryError as error:
         if (place := _OF_ROW.match(str(error))) is not None:
-            vars(error)["copied"] = f"COPY {table}, line {place[1]}"
+            field, text = vars(error).get("field"), vars(error).get("field_text")
+            column = "" if field is None else f", column {field}" + ("" if text is None else f': "{text}"')
+            vars(error)["copied"] = f"COPY {table}, line {place[1]}{column}"
         raise
 
 

@@ -406,6 +406,7 @@ def _format(nodes: list[pg.Node], is_read: bool, encoding: str) -> FileFormat:
         force_quote=forced.get("force_quote", ()),
         force_null=forced.get("force_null", ()),
         force_not_null=forced.get("force_not_null", ()),
+        doubles_quotes=escape == file_format.quote,
     )
 
 

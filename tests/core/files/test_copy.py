@@ -67,6 +67,28 @@ def test_copy_reads_escapes_of_the_text_format(database: phantomdb.Database, tmp
     assert [row[1] for row in rows(database)] == ["a|b\n\t\\", "ABq", "\\N"]
 
 
+@pytest.mark.parametrize("block_bytes", [1, 2, 3, 5, 1000])
+@pytest.mark.parametrize(
+    ("options", "text", "expected"),
+    [
+        ("HEADER", "a\\\nb\n1\ta\\\nb\\\rc\t1\n2\t\\\\\\\n\t2\n", ["a\nb\rc", "\\\n"]),
+        ("FORMAT csv, ESCAPE '!'", '1,"""",1\n2,"a""b!"""!\n",2\n3,"!"","3"', ["", 'ab"!\n', '"']),
+    ],
+)
+def test_escapes_are_read_as_by_postgresql_wherever_a_block_ends(
+    database: phantomdb.Database,
+    monkeypatch: pytest.MonkeyPatch,
+    block_bytes: int,
+    options: str,
+    text: str,
+    expected: list[str],
+) -> None:
+    for name in ("text", "csv"):
+        monkeypatch.setattr(f"phantomdb.core.files.formats.{name}.BLOCK_BYTES", block_bytes)
+    database.sql(f"COPY t FROM ? ({options})", [io.BytesIO(text.encode())])
+    assert [row[1] for row in rows(database)] == expected
+
+
 def test_escaped_numbers_are_bytes_of_utf8(database: phantomdb.Database, tmp_path: Path) -> None:
     path = write(tmp_path, "1\t\\303\\244\t1\n2\t\\xe2\\x82\\xac\t2\n3\tä\\ö\\xc3\\274\t3\n".encode())
     database.sql(f"COPY t FROM '{path}'")
@@ -96,7 +118,7 @@ def test_a_delimiter_at_the_end_of_a_line_is_ignored(database: phantomdb.Databas
         ("1\ta\rb\t1\n", e.BadFileFormat, "line 1: literal carriage return"),
         (b"1\ta\t1\n2\t\xff\t1\n", e.CharacterNotInRepertoire, "line 2"),
         ("1\ta\t1\n2\t\\xff\t1\n", e.CharacterNotInRepertoire, "line 2"),
-        ("1\ta\\\nb\t1\n", e.BadFileFormat, "line 1: a line break after a backslash"),
+        ("1\ta\t1\\\n", e.BadFileFormat, "line 1: a backslash ends the row"),
     ],
 )
 def test_a_bad_line_is_reported_and_nothing_is_loaded(

@@ -82,4 +82,18 @@ def test_an_error_of_copy_has_its_line_as_context(connect: Connect, bad: str, op
     client.execute("CREATE TABLE reading (id int PRIMARY KEY, n int NOT NULL CHECK (n > 0))")
     with pytest.raises(psycopg.Error) as caught, client.cursor().copy(f"COPY reading FROM STDIN {options}") as copy:
         copy.write(f"1\t1\n2\t2\n{bad}\n4\t4\n")
-    assert caught.value.diag.context == "COPY reading, line 3"
+    assert caught.value.diag.context == "COPY reading, line 3" + ', column n: "x"' * bad.endswith("x")
+
+
+@pytest.mark.parametrize(
+    ("bad", "place"),
+    [("11\t1", "line 2"), ("2\t" + "é" * 51, f'line 2, column n: "{"é" * 50}..."')],
+    ids=["row", "text"],
+)
+def test_an_error_of_copy_into_a_partition_has_a_context(connect: Connect, bad: str, place: str) -> None:
+    client = connect()
+    client.execute("CREATE TABLE reading (id int, n int) PARTITION BY RANGE (id)")
+    client.execute("CREATE TABLE early PARTITION OF reading FOR VALUES FROM (0) TO (10)")
+    with pytest.raises(psycopg.Error) as caught, client.cursor().copy("COPY early FROM STDIN") as copy:
+        copy.write(f"1\t1\n{bad}\n")
+    assert caught.value.diag.context == f"COPY early, {place}"

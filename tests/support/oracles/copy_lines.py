@@ -10,6 +10,7 @@ from phantomdb.core.files.files import FileFormat, right_width
 
 _BYTES = {b"b": b"\b", b"f": b"\f", b"n": b"\n", b"r": b"\r", b"t": b"\t", b"v": b"\v"}
 _ESCAPE = re.compile(rb"\\(?:x([0-9A-Fa-f]{1,2})|([0-7]{1,3})|(.))", re.DOTALL)
+_LINE = re.compile(rb"((?:[^\\\n]|\\(?!\n\Z).|\\)*+)\n", re.DOTALL)
 _ESCAPES = {"\\": "\\\\", "\0": "\\000", **{byte.decode(): "\\" + letter.decode() for letter, byte in _BYTES.items()}}
 _FORMULA = re.compile(r"[=+@\t\r]|-(?!\d+(\.\d+)?(e[+-]?\d+)?$)", re.ASCII | re.IGNORECASE)
 
@@ -35,13 +36,13 @@ def _cell(text: str, form: FileFormat) -> str:
 def text_rows(block: bytes, form: FileFormat, names: Sequence[str]) -> tuple[list[list[str | None]], bool]:
     """The rows, and whether a line has marked their end."""
     rows: list[list[str | None]] = []
-    for number, data in enumerate(block.removesuffix(b"\n").split(b"\n") if block else (), 1):
+    for number, data in enumerate(_LINE.findall(block.removesuffix(b"\n") + b"\n") if block else (), 1):
         data = data.removesuffix(b"\r")
         if data == b"\\.":
             return rows, True
         if (len(data) - len(data.rstrip(b"\\"))) % 2:
-            raise BadFileFormat(f"line {number}: a line break after a backslash; write \\n for one in a field")
-        if b"\r" in data:
+            raise BadFileFormat(f"line {number}: a backslash ends the row; write \\n or \\r for a line break there")
+        if b"\r" in _ESCAPE.sub(b"", data) or data.endswith(b"\r"):
             raise BadFileFormat(f"line {number}: literal carriage return found in data")
         try:
             fields = right_width(_split(data.decode(), form.delimiter), names, number)
