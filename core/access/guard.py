@@ -72,7 +72,7 @@ class Guarded(Struct, Generic[T], frozen=True, dict=True):
     def has_brief_values(self) -> bool:
         """Whether parameters() takes so little time that a server's loop may call it."""
         settings = () if self.session_values is None else self.session_values.expressions
-        return all(map(is_brief_setting, settings)) and all(map(is_brief, self.lifted))
+        return all(map(is_brief_setting, (*settings, *self.lifted))) and all(map(is_brief, self.lifted))
 
 
 class _Reading(NamedTuple):

@@ -123,6 +123,7 @@ scalar(
     _length_sql,
     "the last subscript of a dimension",
     is_made_for_types=True,
+    is_linear=True,
 )
 scalar(
     "array_lower",
@@ -132,6 +133,7 @@ scalar(
     None,
     "the first subscript of a dimension, which is 1",
     takes_types=True,
+    is_linear=True,
 )
 scalar("array_dims", (Like.ARRAY,), TEXT, _dimensions, None, "the dimensions as text", takes_types=True)
 scalar("array_ndims", (Like.ARRAY,), INT, _dimension_count, None, "the number of dimensions", takes_types=True)
@@ -289,6 +291,7 @@ for _name in ("array_cat", "||"):
         operation=Operation.APPEND,
         is_strict=False,
         is_made_for_types=True,
+        is_linear=True,
     )
 for _name in ("array_append", "||"):
     scalar(
@@ -302,6 +305,7 @@ for _name in ("array_append", "||"):
         operation=Operation.APPEND,
         is_strict=False,
         is_made_for_types=True,
+        is_linear=True,
     )
 for _name in ("array_prepend", "||"):
     scalar(
@@ -314,6 +318,7 @@ for _name in ("array_prepend", "||"):
         keeps_bounds=True,
         is_strict=False,
         is_made_for_types=True,
+        is_linear=True,
     )
 scalar(
     "array_fill",
@@ -398,6 +403,7 @@ scalar(
     operation=Operation.SUBSCRIPT,
     is_internal=True,
     shown_as="{0}[{1}]",
+    is_linear=True,
 )
 scalar(
     "slice",
@@ -410,6 +416,7 @@ scalar(
     digits=Digits.OF_FIRST,
     is_internal=True,
     shown_as="{0}[{1}:{2}]",
+    is_linear=True,
 )
 scalar(
     "slice from",
@@ -421,6 +428,7 @@ scalar(
     digits=Digits.OF_FIRST,
     is_internal=True,
     shown_as="{0}[{1}:]",
+    is_linear=True,
 )
 scalar(
     "slice to",
@@ -432,6 +440,7 @@ scalar(
     digits=Digits.OF_FIRST,
     is_internal=True,
     shown_as="{0}[:{1}]",
+    is_linear=True,
 )
 
 
@@ -490,6 +499,7 @@ scalar(
     optional=1,
     is_strict=False,
     is_made_for_types=True,
+    is_linear=True,
 )
 scalar(
     "array_positions",
@@ -500,6 +510,7 @@ scalar(
     "all positions of an element",
     is_strict=False,
     is_made_for_types=True,
+    is_linear=True,
 )
 scalar(
     "array_remove",
@@ -511,6 +522,7 @@ scalar(
     keeps_bounds=True,
     is_strict=False,
     is_made_for_types=True,
+    is_linear=True,
 )
 scalar(
     "array_replace",
@@ -560,6 +572,7 @@ scalar(
     is_made_for_types=True,
     operation=Operation.CONTAINS,
     commutator="<@",
+    limits_itself=True,
 )
 scalar(
     "<@",
@@ -571,6 +584,7 @@ scalar(
     is_made_for_types=True,
     operation=Operation.CONTAINED,
     commutator="@>",
+    limits_itself=True,
 )
 scalar(
     "&&",
@@ -582,6 +596,7 @@ scalar(
     is_made_for_types=True,
     operation=Operation.OVERLAPS,
     commutator="&&",
+    limits_itself=True,
 )
 
 
@@ -729,6 +744,7 @@ scalar(
     is_made_for_types=True,
     is_stable_in_postgresql=True,
     writes_arguments=True,
+    limits_itself=True,
 )
 scalar(
     "string_to_array",
@@ -740,6 +756,7 @@ scalar(
     optional=1,
     is_strict=False,
     searches_text=True,
+    is_linear=True,
 )
 
 

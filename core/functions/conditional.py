@@ -180,6 +180,7 @@ register(
         is_variadic=True,
         is_strict=False,
         summary="the number of arguments that are NULL",
+        is_linear=True,
     )
 )
 register(
@@ -193,6 +194,7 @@ register(
         is_variadic=True,
         is_strict=False,
         summary="the number of arguments that are not NULL",
+        is_linear=True,
     )
 )
 register(

@@ -12,6 +12,8 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
+from phantomdb.core.values.lengths import admit_template
+
 
 class Part(Struct, frozen=True):
     """A part of a template of to_char(). `text` is the pattern as written, or one character."""
@@ -36,6 +38,7 @@ class Part(Struct, frozen=True):
 def parse(text: str, patterns: Sequence[str], *, has_modifiers: bool) -> tuple[Part, ...]:
     """In `patterns`, a longer pattern stands before a shorter one that begins it. `has_modifiers`: FM and TM before a
     pattern and TH after it belong to the pattern; otherwise they may be patterns of their own."""
+    admit_template(len(text))
     parts, at = [], 0
     by_letter: dict[str, list[str]] = {}
     for known in patterns:

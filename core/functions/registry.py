@@ -139,6 +139,7 @@ class Overload(PublicStruct, frozen=True):
     # first is an object. None: any member.
     members: Callable[..., Iterable[str] | None] | None = None
     keeps_bounds: bool = False  # its result has the first subscript of its first array
+    limits_itself: bool = False  # in an inline run it raises WouldBlock before it takes long: lpad()
 
     @property
     def is_bound(self) -> bool:

@@ -116,6 +116,7 @@ for _type in (INT, BIGINT):
         "numbers from the first to the second, by steps of the third",
         optional=1,
         operation=Operation.SERIES,
+        is_linear=True,
     )
 _table(
     "generate_series",
@@ -135,6 +136,7 @@ _table(
     None,
     "timestamps from the first to the second, by steps of an interval",
     operation=Operation.SERIES,
+    is_linear=True,
 )
 _table(
     "generate_series",
@@ -145,6 +147,7 @@ _table(
     "timestamps from the first to the second, by steps of an interval in the session's zone",
     volatility=Volatility.STABLE,
     operation=Operation.SERIES,
+    is_linear=True,
 )
 
 
@@ -210,6 +213,7 @@ _table(
     "a row for each subscript of a dimension",
     optional=1,
     takes_types=True,
+    is_linear=True,
 )
 
 
@@ -278,4 +282,5 @@ _table(
     optional=1,
     is_strict=False,
     searches_text=True,
+    is_linear=True,
 )

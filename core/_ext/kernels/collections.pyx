@@ -8,6 +8,7 @@ from cpython.object cimport Py_GT, Py_LT, PyObject_RichCompareBool
 
 from ..rows.call_checks cimport after_call
 from ..rows.spilling.sorter cimport Sorter
+from ..rows.work_limit cimport admitted
 
 from ..rows.row_expressions import same
 
@@ -66,7 +67,7 @@ cdef object keys_of(object indexed, object key, object items):
 
 cdef inline bint has_key(object keys, object wanted, bint is_null_equal) except -1:
     if len(keys) >= LONG:            # keys that cannot be hashed are searched one by one
-        after_call(None)
+        after_call(admitted(None))
     return (is_null_equal or wanted is not None) and wanted in keys
 
 

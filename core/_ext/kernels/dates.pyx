@@ -112,6 +112,13 @@ cdef int iso_week_of(int64_t days, int64_t *year) noexcept:
     return <int> ((days - days_from_civil(civil.year, 1, 1)) // 7) + 1
 
 
+cdef (int64_t, int64_t, int64_t) parts_of(object span) except *:
+    """Unpacking a named tuple would go through an iterator."""
+    if not isinstance(span, tuple) or len(<tuple> span) != 3:
+        raise TypeError("an interval has three parts")
+    return (<tuple> span)[0], (<tuple> span)[1], (<tuple> span)[2]
+
+
 cdef inline object interval_of(int64_t months, int64_t days, int64_t microseconds):
     return new_tuple(Interval, (months, days, microseconds))
 
@@ -229,7 +236,7 @@ cdef int64_t later_by_calendar(int64_t reading, int64_t months, int64_t days) ex
 
 cdef object later(datetime value, object span, int sign):
     cdef int64_t months, days, microseconds, reading = reading_of(value)
-    months, days, microseconds = span
+    months, days, microseconds = parts_of(span)
     if sign < 0 and (months < -0x7FFFFFFF or days < -0x7FFFFFFF or microseconds < -0x7FFFFFFFFFFFFFFFLL):
         raise DatetimeOutOfRange("interval out of range")
     if is_infinite(value):
@@ -282,7 +289,7 @@ def age(datetime a not None, datetime b not None):
 
 def date_bin(stride, datetime timestamp not None, datetime origin not None):
     cdef int64_t months, days, microseconds
-    months, days, microseconds = stride
+    months, days, microseconds = parts_of(stride)
     if months:
         raise FeatureNotSupported("timestamps cannot be binned into intervals containing months or years")
     cdef int128 step = <int128> days * DAY_MICROSECONDS + microseconds
@@ -323,11 +330,13 @@ def interval(months, days, microseconds):
 
 
 def negate(span):
-    return interval(-span[0], -span[1], -span[2])
+    cdef (int64_t, int64_t, int64_t) parts = parts_of(span)
+    return checked_interval(-<int128> parts[0], -<int128> parts[1], -<int128> parts[2])
 
 
 def sum_of(a, b):
-    return interval(a[0] + b[0], a[1] + b[1], a[2] + b[2])
+    cdef (int64_t, int64_t, int64_t) one = parts_of(a), other = parts_of(b)
+    return checked_interval(<int128> one[0] + other[0], <int128> one[1] + other[1], <int128> one[2] + other[2])
 
 
 cdef object scaled(double months, double days, double microseconds):
@@ -343,13 +352,15 @@ cdef object scaled(double months, double days, double microseconds):
 
 
 def multiply(span, double factor):
-    return scaled(<double> span[0] * factor, <double> span[1] * factor, <double> span[2] * factor)
+    cdef (int64_t, int64_t, int64_t) parts = parts_of(span)
+    return scaled(parts[0] * factor, parts[1] * factor, parts[2] * factor)
 
 
 def divide(span, double divisor):
     if divisor == 0:
         raise DivisionByZero
-    return scaled(<double> span[0] / divisor, <double> span[1] / divisor, <double> span[2] / divisor)
+    cdef (int64_t, int64_t, int64_t) parts = parts_of(span)
+    return scaled(parts[0] / divisor, parts[1] / divisor, parts[2] / divisor)
 
 
 # -------------------------------------------------------------------- fields
@@ -449,7 +460,7 @@ def extract_time(field, time clock not None):
 def extract_interval(field, span not None):
     cdef Unit unit = unit_of(field)
     cdef int64_t months, days, microseconds, quarters_of_days
-    months, days, microseconds = span
+    months, days, microseconds = parts_of(span)
     if unit <= HOUR:
         return field_of_clock(unit, microseconds)
     if unit == EPOCH:                # a year has 365.25 days
@@ -678,7 +689,7 @@ def to_char(compiled, value not None, template):
     if isinstance(value, time):      # as the interval since midnight
         fields.year, fields.month, fields.day, clock = 0, 0, 0, clock_of(value)
     elif fields.is_interval:
-        months, fields.day, clock = value
+        months, fields.day, clock = parts_of(value)
         fields.year, fields.month = months // 12, months % 12
     elif is_infinite(value):
         return None

@@ -6,6 +6,7 @@ None that stands for null inside a document.
 cimport cython
 
 from ..rows.call_checks cimport after_call
+from ..rows.work_limit cimport admitted
 
 from contextvars import ContextVar
 from decimal import Decimal
@@ -140,7 +141,7 @@ cdef bint is_equal(object document, object scalar) except -1:
 
 
 cdef bint has_element(object items, object wanted) except -1:
-    after_call(None)                 # two arrays take as long as the product of their lengths
+    after_call(admitted(None))       # two arrays take as long as the product of their lengths
     for item in items:
         if (is_container(item) and has_part(item, wanted)) if is_container(wanted) else is_equal(item, wanted):
             return True

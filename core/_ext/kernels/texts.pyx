@@ -7,10 +7,12 @@ from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.unicode cimport PyUnicode_4BYTE_KIND, PyUnicode_FromKindAndData
 
 from ..rows.call_checks cimport after_call
-from ..rows.work_limit cimport require_thread
+from ..rows.work_limit cimport admitted, is_inline, require_thread
 
 from phantomdb.core.errors.statements import InvalidParameterValue, NullValueNotAllowed, SubstringError
 from phantomdb.core.values.lengths import LENGTH_MAX as _LENGTH_MAX, limited
+
+from ..rows.work_limit import INLINE_LENGTH_MAX as _INLINE_LENGTH_MAX
 
 cdef extern from "Python.h":
     Py_ssize_t PyUnicode_Find(object text, object sought, Py_ssize_t start, Py_ssize_t end, int direction) except -2
@@ -25,11 +27,11 @@ cdef enum:
 cdef enum Case:
     LOWER, UPPER, TITLE
 
-cdef long long MOST_LENGTH = _LENGTH_MAX
+cdef long long MOST_LENGTH = _LENGTH_MAX, MOST_INLINE = _INLINE_LENGTH_MAX
 
 
 cdef inline long long within_limit(long long length) except? -1:
-    if length > MOST_LENGTH:
+    if length > MOST_INLINE and (length > MOST_LENGTH or is_inline()):
         limited(length)
     return length
 
@@ -230,7 +232,7 @@ def replace_matches(text, matches, tuple template not None):
     cdef long long length = 0
     cdef Py_ssize_t last = 0, start, stop
     for match in matches:
-        start, stop = after_call(match.span())
+        start, stop = after_call(admitted(match).span())
         pieces.append(part_of(text, last, start))
         length, last = length + start - last, stop
         for piece in template:

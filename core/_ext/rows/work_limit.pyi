@@ -9,6 +9,8 @@ from phantomdb.core.catalog.sequences import SequenceStore
 _Result = TypeVar("_Result")
 _Arguments = TypeVarTuple("_Arguments")
 
+INLINE_LENGTH_MAX: int  # characters, bytes and elements of one value
+
 def limited(function: Callable[[*_Arguments], _Result], *arguments: *_Arguments) -> _Result:
     """Calls `function` inline. Expressions and aggregates raise WouldBlock at a long value, or when time is over."""
 

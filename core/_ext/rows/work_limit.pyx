@@ -31,6 +31,8 @@ cdef enum:
     DIGITS_MAX = 1000                # the time of a numeric grows as their square
     DEPTH_MAX = 32
 
+INLINE_LENGTH_MAX = LENGTH_MAX
+
 cdef object _Decimal = Decimal
 
 

@@ -698,6 +698,7 @@ for _type, _python, _volatility in (
         summary="the value written by a template",
         operation=Operation.TO_CHAR,
         is_stable_in_postgresql=True,
+        limits_itself=True,
     )
 _scalar(
     "to_date",
@@ -707,6 +708,7 @@ _scalar(
     operation=Operation.PARSE_DATE,
     summary="the value read by a template",
     is_stable_in_postgresql=True,
+    limits_itself=True,
 )
 _scalar(
     "to_timestamp",
@@ -717,6 +719,7 @@ _scalar(
     STABLE,
     summary="the value read by a template",
     is_stable_in_postgresql=True,
+    limits_itself=True,
 )
 _scalar(
     "to_number",

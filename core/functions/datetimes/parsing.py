@@ -24,6 +24,7 @@ from phantomdb.core.functions.datetimes.formatting import parts_of
 from phantomdb.core.functions.datetimes.usual_templates import usual_reader
 from phantomdb.core.functions.format_patterns import Part
 from phantomdb.core.support.pattern import pattern
+from phantomdb.core.values.lengths import admit_template
 from phantomdb.core.values.numbers import capped_int
 
 _MAX_OFFSET_HOURS = 15
@@ -353,6 +354,7 @@ def _microseconds(fields: _Fields, text: str) -> int:
 
 
 def _read(text: str, template: str) -> _Fields:
+    admit_template(len(template))
     return _Reader(text, parts_of(template)).read()
 
 

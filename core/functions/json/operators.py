@@ -9,6 +9,7 @@ DuckDB reads numbers with a fraction as floats, so its SQL calls the definition 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Set as AbstractSet
 from decimal import Decimal
 from functools import partial
 from typing import Any
@@ -213,19 +214,19 @@ scalar(
 # ---- tests
 
 
-def _for_keys(document: object) -> object:
-    """An array becomes an object with its texts as keys, so that it is not read again for each key."""
-    return dict.fromkeys(_names(document)) if isinstance(document, list) else document
-
-
 def _has_any(document: object, keys: list[str | None]) -> bool:
-    document = _for_keys(document)
-    return any(kernels.has_key(document, key) for key in keys if key is not None)
+    return not _own_keys(document).isdisjoint(keys)
 
 
 def _has_all(document: object, keys: list[str | None]) -> bool:
-    document = _for_keys(document)
-    return all(kernels.has_key(document, key) for key in keys if key is not None)
+    return _own_keys(document) >= {*keys} - {None}
+
+
+def _own_keys(document: object) -> AbstractSet[object]:
+    """Those of an object, the texts of an array, or a text itself."""
+    if isinstance(document, dict):
+        return document.keys()
+    return set(_names(document if isinstance(document, list) else [document]))
 
 
 def _names(keys: Iterable[object]) -> list[str]:
@@ -246,6 +247,7 @@ _register(
     operation=Operation.CONTAINS,
     commutator="<@",
     members=_keys_of,
+    limits_itself=True,
 )
 _register(
     "<@",
@@ -256,9 +258,27 @@ _register(
     "whether the second document contains the first",
     operation=Operation.CONTAINED,
     commutator="@>",
+    limits_itself=True,
 )
-_register("jsonb_contains", (JSON, JSON), BOOL, kernels.contains, None, "the operator @>", members=_keys_of)
-_register("jsonb_contained", (JSON, JSON), BOOL, lambda a, b: kernels.contains(b, a), None, "the operator <@")
+_register(
+    "jsonb_contains",
+    (JSON, JSON),
+    BOOL,
+    kernels.contains,
+    None,
+    "the operator @>",
+    members=_keys_of,
+    limits_itself=True,
+)
+_register(
+    "jsonb_contained",
+    (JSON, JSON),
+    BOOL,
+    lambda a, b: kernels.contains(b, a),
+    None,
+    "the operator <@",
+    limits_itself=True,
+)
 for _name in ("?", "jsonb_exists"):
     _register(
         _name,
@@ -280,6 +300,7 @@ for _name in ("?|", "jsonb_exists_any"):
         "whether the document has any of the keys",
         any_of="?",
         members=_names,
+        is_linear=True,
     )
 for _name in ("?&", "jsonb_exists_all"):
     _register(
@@ -291,6 +312,7 @@ for _name in ("?&", "jsonb_exists_all"):
         "whether the document has all of the keys",
         all_of="?",
         members=_names,
+        is_linear=True,
     )
 
 
@@ -342,14 +364,27 @@ def _array_length(document: object) -> int:
 
 
 _register(
-    "jsonb_array_length", (JSON,), INT, _array_length, None, "the number of elements", operation=Operation.ELEMENT_COUNT
+    "jsonb_array_length",
+    (JSON,),
+    INT,
+    _array_length,
+    None,
+    "the number of elements",
+    operation=Operation.ELEMENT_COUNT,
+    is_linear=True,
 )
 
 
 # ---- changed documents
 
 _register(
-    ("||", "jsonb_concat"), (JSON, JSON), JSON, kernels.concatenate, None, "two objects merged, two arrays joined"
+    ("||", "jsonb_concat"),
+    (JSON, JSON),
+    JSON,
+    kernels.concatenate,
+    None,
+    "two objects merged, two arrays joined",
+    is_linear=True,
 )
 _register(
     ("-", "jsonb_delete"),
@@ -358,9 +393,18 @@ _register(
     kernels.without_key,
     None,
     "the document without a key, or without elements equal to the text",
+    is_linear=True,
 )
-_register("-", (JSON, TEXTS), JSON, kernels.without_keys, None, "the document without the keys")
-_register(("-", "jsonb_delete"), (JSON, INT), JSON, documents.without_element, None, "the array without one element")
+_register("-", (JSON, TEXTS), JSON, kernels.without_keys, None, "the document without the keys", is_linear=True)
+_register(
+    ("-", "jsonb_delete"),
+    (JSON, INT),
+    JSON,
+    documents.without_element,
+    None,
+    "the array without one element",
+    is_linear=True,
+)
 _register(
     ("#-", "jsonb_delete_path"),
     (JSON, TEXTS),
@@ -368,6 +412,7 @@ _register(
     kernels.without_path,
     None,
     "the document without the value at a path",
+    is_linear=True,
 )
 
 
@@ -406,7 +451,14 @@ def _set_lax(
 
 _NULL_TREATMENTS = 'null_value_treatment must be "delete_key", "return_target", "use_json_null", or "raise_exception"'
 _register(
-    "jsonb_set", (JSON, TEXTS, JSON, BOOL), JSON, _set, None, "the document with a new value at a path", optional=1
+    "jsonb_set",
+    (JSON, TEXTS, JSON, BOOL),
+    JSON,
+    _set,
+    None,
+    "the document with a new value at a path",
+    optional=1,
+    is_linear=True,
 )
 _register(
     "jsonb_set_lax",
@@ -426,8 +478,17 @@ _register(
     None,
     "the document with a value inserted at a path",
     optional=1,
+    is_linear=True,
 )
-_register("jsonb_strip_nulls", (JSON,), JSON, kernels.without_nulls, None, "the document without fields that are null")
+_register(
+    "jsonb_strip_nulls",
+    (JSON,),
+    JSON,
+    kernels.without_nulls,
+    None,
+    "the document without fields that are null",
+    is_linear=True,
+)
 _register("jsonb_pretty", (JSON,), TEXT, documents.pretty, None, "the document as indented text")
 
 
@@ -460,7 +521,15 @@ def _table(
 ) -> None:
     register(
         Overload(
-            name, FunctionKind.TABLE, (JSON,), result, python, summary=summary, columns=columns, operation=operation
+            name,
+            FunctionKind.TABLE,
+            (JSON,),
+            result,
+            python,
+            summary=summary,
+            columns=columns,
+            operation=operation,
+            is_linear=True,
         )
     )
 

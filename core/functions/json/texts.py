@@ -111,7 +111,9 @@ def _without_nulls(value: str) -> str:
     return "".join(pieces)
 
 
-scalar("json_typeof", (JSON_TEXT,), TEXT, _kind_of, None, "object, array, string, number, boolean or null")
+scalar(
+    "json_typeof", (JSON_TEXT,), TEXT, _kind_of, None, "object, array, string, number, boolean or null", is_linear=True
+)
 scalar(
     "json_array_length",
     (JSON_TEXT,),
@@ -119,6 +121,7 @@ scalar(
     lambda value: len(_elements("json_array_length", value)),
     None,
     "the number of elements",
+    is_linear=True,
 )
 scalar("json_strip_nulls", (JSON_TEXT,), JSON_TEXT, _without_nulls, None, "the value without fields that are null")
 
@@ -128,7 +131,16 @@ def _table(
 ) -> None:
     columns = (("key", TEXT), ("value", result)) if has_key else ()
     register(
-        Overload(name, FunctionKind.TABLE, (JSON_TEXT,), result, partial(rows, name), summary=summary, columns=columns)
+        Overload(
+            name,
+            FunctionKind.TABLE,
+            (JSON_TEXT,),
+            result,
+            partial(rows, name),
+            summary=summary,
+            columns=columns,
+            is_linear=True,
+        )
     )
 
 

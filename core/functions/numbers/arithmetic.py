@@ -326,6 +326,7 @@ scalar(
     digits=Digits.OF_FIRST,
     is_internal=True,
     shown_as="(-{0})",
+    is_linear=True,
 )
 scalar(
     "plus",
@@ -366,7 +367,7 @@ for _type in (REAL, DOUBLE):
         scalar(_name, (_type,), _type, abs, "abs({0})", "absolute value")
 
 scalar("sign", (DOUBLE,), DOUBLE, _float_sign, fast("NOT isnan({0})", "CAST(sign({0}) AS DOUBLE)"), "-1, 0 or 1")
-scalar("sign", (NUMERIC,), NUMERIC, KERNELS["sign"], "CAST(sign({0}) AS DECIMAL(38,16))", "-1, 0 or 1")
+scalar("sign", (NUMERIC,), NUMERIC, KERNELS["sign"], "CAST(sign({0}) AS DECIMAL(38,16))", "-1, 0 or 1", is_linear=True)
 
 
 def _whole_sql(template: str) -> DuckDBSql:
@@ -399,6 +400,7 @@ for _names, _whole_float, _duckdb_sql, _summary in (
             _whole_sql(_duckdb_sql),
             _summary,
             digits=Digits.NONE,
+            is_linear=True,
         )
         # floats round half to even
         scalar(

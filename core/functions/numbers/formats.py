@@ -26,6 +26,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.format_patterns import Part, ordinal_suffix, parse
 from phantomdb.core.values import decimal
+from phantomdb.core.values.lengths import admit_template
 from phantomdb.core.values.numbers import EXACT, read_numeric
 
 _UPPER = ", . 0 9 B C D EEEE FM G L MI PL PR RN SG SP S TH V".split()
@@ -294,6 +295,7 @@ def _digits(template: _Template, text: str) -> str:
 
 
 def _place(template: _Template, number: str, sign: str, blanks: int = 0) -> str:
+    admit_template(len(template.parts))
     return _Writer(template, number, sign, blanks).write()
 
 

@@ -10,6 +10,7 @@ from decimal import Decimal
 from typing import Any
 
 from phantomdb.core._ext.kernels.numerics import KERNELS, int_in_range, numeric_in_range, scale_of
+from phantomdb.core._ext.rows.row_expressions import Staged
 from phantomdb.core.context import current
 from phantomdb.core.errors.statements import (
     InvalidWidthBucketArgument,
@@ -133,6 +134,7 @@ scalar(
     _div_sql,
     "the quotient as a whole number, rounded toward zero",
     digits=Digits.NONE,
+    is_linear=True,
 )
 scalar("factorial", (BIGINT,), NUMERIC, _factorial, None, "the product of the whole numbers from 1 to n")
 scalar(
@@ -172,34 +174,40 @@ scalar(
     "a random number, 0 <= x < 1",
     volatility=Volatility.VOLATILE,
     is_traceless=True,
+    is_linear=True,
 )
 
 
 # -------------------------------------------------------------------- buckets
 
 
-def _bucket(value: Any, low: Any, high: Any, count: int) -> int:
+_Buckets = tuple[Any, Any, int, Any, bool]  # the arguments; the whole width, halved for floats; whether low < high
+_NAN_IN_BUCKET = "operand, lower bound, and upper bound cannot be NaN"
+
+
+def _buckets(low: Any, high: Any, count: int) -> _Buckets:
     if count <= 0:
         raise InvalidWidthBucketArgument("count must be greater than zero")
-    if value != value or low != low or high != high:
-        raise InvalidWidthBucketArgument("operand, lower bound, and upper bound cannot be NaN")
-    if math.isinf(low) or math.isinf(high) if isinstance(low, float) else low.is_infinite() or high.is_infinite():
+    if low != low or high != high:
+        raise InvalidWidthBucketArgument(_NAN_IN_BUCKET)
+    if math.inf in (abs(low), abs(high)):
         raise InvalidWidthBucketArgument("lower and upper bounds must be finite")
     if low == high:
         raise InvalidWidthBucketArgument("lower bound cannot equal upper bound")
-    if low < high:
-        if value < low:
-            return 0
-        if value >= high:
-            return int_in_range(count + 1, 32)
-    else:
-        if value > low:
-            return 0
-        if value <= high:
-            return int_in_range(count + 1, 32)
+    return low, high, count, high / 2 - low / 2 if isinstance(low, float) else EXACT.subtract(high, low), low < high
+
+
+def _bucket(value: Any, buckets: _Buckets) -> int:
+    low, high, count, whole, is_rising = buckets
+    if value != value:
+        raise InvalidWidthBucketArgument(_NAN_IN_BUCKET)
+    if value < low if is_rising else value > low:
+        return 0
+    if value >= high if is_rising else value <= high:
+        return int_in_range(count + 1, 32)
     if isinstance(value, float):
-        return min(int((value / 2 - low / 2) / (high / 2 - low / 2) * count), count - 1) + 1
-    return int(EXACT.divide_int(EXACT.multiply(EXACT.subtract(value, low), count), EXACT.subtract(high, low))) + 1
+        return min(int((value / 2 - low / 2) / whole * count), count - 1) + 1
+    return int(EXACT.divide_int(EXACT.multiply(EXACT.subtract(value, low), count), whole)) + 1
 
 
 def _bucket_of(types: Sequence[Type], value: object, bounds: list[object]) -> int:
@@ -215,9 +223,10 @@ for _type in (DOUBLE, NUMERIC):
         "width_bucket",
         (_type, _type, _type, INT),
         INT,
-        _bucket,
+        Staged(_bucket, _buckets),
         None,
         "the number of the bucket, of n equal ones between two bounds",
+        is_linear=True,
     )
 scalar(
     "width_bucket",

@@ -25,9 +25,9 @@ from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, INT, NUMERIC, REA
 
 T = TypeVar("T")
 
-scalar("||", (BYTES, BYTES), BYTES, lambda a, b: a + b, "({0} || {1})", "the two joined")
+scalar("||", (BYTES, BYTES), BYTES, lambda a, b: a + b, "({0} || {1})", "the two joined", is_linear=True)
 for _name in ("length", "octet_length"):
-    scalar(_name, (BYTES,), INT, len, "CAST(octet_length({0}) AS INTEGER)", "number of bytes")
+    scalar(_name, (BYTES,), INT, len, "CAST(octet_length({0}) AS INTEGER)", "number of bytes", is_linear=True)
 scalar(
     "bit_length", (BYTES,), INT, lambda data: 8 * len(data), "CAST(8 * octet_length({0}) AS INTEGER)", "number of bits"
 )
@@ -133,6 +133,7 @@ for _bits in (224, 256, 384, 512):
         lambda data, name=f"sha{_bits}": hasher(name)(data).digest(),
         None,
         f"SHA-{_bits}",
+        is_linear=True,
     )
 
 
@@ -225,6 +226,7 @@ scalar(
     lambda data, name: _codec_named(_ENCODERS, name)(data),
     None,
     "bytes as text in hex, base64 or escape format",
+    is_linear=True,
 )
 scalar(
     "decode",
@@ -233,6 +235,7 @@ scalar(
     lambda text, name: _codec_named(_DECODERS, name)(text),
     None,
     "bytes from text in hex, base64 or escape format",
+    is_linear=True,
 )
 scalar("int2send", (SMALLINT,), BYTES, lambda number: number.to_bytes(2, signed=True), None, "its bytes, highest first")
 scalar("int4send", (INT,), BYTES, lambda number: number.to_bytes(4, signed=True), None, "its bytes, highest first")
@@ -246,6 +249,7 @@ scalar(
     None,
     "the text that bytes in an encoding hold",
     is_stable_in_postgresql=True,
+    is_linear=True,
 )
 scalar(
     "convert_to",
@@ -255,6 +259,7 @@ scalar(
     None,
     "the bytes of a text in an encoding",
     is_stable_in_postgresql=True,
+    is_linear=True,
 )
 scalar(
     "convert",

@@ -23,7 +23,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.work_limit import require_thread
+from phantomdb.core._ext.rows.work_limit import is_inline, require_thread
 from phantomdb.core.errors.statements import InvalidRegularExpression, StatementTooComplex
 from phantomdb.core.functions.text.pattern_cache import note_compiled
 from phantomdb.core.functions.text.pattern_limits import bounded
@@ -36,6 +36,7 @@ MATCH_SECONDS = 0.5
 MATCH_SECONDS_MAX = 10.0
 _CHARACTER_SECONDS = 1e-6  # enough for some hundred steps
 _ALONE_SECONDS = 0.02
+_INLINE_SECONDS = 0.002
 _UNCHECKED_MATCHES = 16
 _SHOWN_CHARACTERS = 80
 _FLAGS = int(re.IGNORECASE | re.MULTILINE | re.DOTALL)
@@ -59,6 +60,11 @@ class TimeLimit(Protocol):
 def _seconds(text: str) -> float:
     """The time for one match. A match whose steps grow in proportion to its text needs far less."""
     return min(MATCH_SECONDS + len(text) * _CHARACTER_SECONDS, MATCH_SECONDS_MAX)
+
+
+def _first_try() -> float:
+    """The time for which a match holds the interpreter."""
+    return _INLINE_SECONDS if is_inline() else _ALONE_SECONDS
 
 
 def _left(limit: TimeLimit | None) -> float:
@@ -122,7 +128,7 @@ class Expression:
             self._check(limit)
         search = self._compiled.search
         try:
-            return search(text, timeout=_ALONE_SECONDS) if len(text) > self._untimed else search(text)
+            return search(text, timeout=_first_try()) if len(text) > self._untimed else search(text)
         except TimeoutError:
             return self._longer(text, limit, partial(search, text))
 
@@ -132,7 +138,7 @@ class Expression:
         if self._unchecked >= _UNCHECKED_MATCHES:
             self._check(limit)
         try:
-            return self._compiled.fullmatch(text, timeout=_ALONE_SECONDS if len(text) > self._untimed else None)
+            return self._compiled.fullmatch(text, timeout=_first_try() if len(text) > self._untimed else None)
         except TimeoutError:
             return self._longer(text, limit, partial(self._compiled.fullmatch, text))
 
@@ -144,7 +150,7 @@ class Expression:
         if self._unchecked >= _UNCHECKED_MATCHES:
             self._check(limit)
         try:
-            return self._find(text, start, count, _ALONE_SECONDS if len(text) > self._untimed else None)
+            return self._find(text, start, count, _first_try() if len(text) > self._untimed else None)
         except TimeoutError:
             return self._longer(text, limit, partial(self._find, text, start, count))
 

@@ -46,8 +46,24 @@ for _name, _type, _of in (
     ("hashfloat4", REAL, _of_float),
     ("hashfloat8", DOUBLE, _of_float),
 ):
-    scalar(_name, (_type,), INT, partial(_signed, _of, 32), None, "a hash of the value, as a number for advisory locks")
-    scalar(f"{_name}extended", (_type, BIGINT), BIGINT, partial(_signed, _of, 64), None, "a hash of 64 bits, by a seed")
+    scalar(
+        _name,
+        (_type,),
+        INT,
+        partial(_signed, _of, 32),
+        None,
+        "a hash of the value, as a number for advisory locks",
+        is_linear=True,
+    )
+    scalar(
+        f"{_name}extended",
+        (_type, BIGINT),
+        BIGINT,
+        partial(_signed, _of, 64),
+        None,
+        "a hash of 64 bits, by a seed",
+        is_linear=True,
+    )
 
 
 def _lot(row_key: bytes, seed: float | None) -> float:

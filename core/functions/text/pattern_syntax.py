@@ -16,6 +16,7 @@ from functools import partial
 from operator import eq
 
 from phantomdb.core._ext.kernels.texts import apply_folded, folded, has_end, has_part
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidEscapeSequence,
@@ -208,6 +209,7 @@ def regular_expression(pattern: str, flags: str = "", *, is_test: bool = False) 
 
     InvalidParameterValue: the flag is unknown. InvalidRegularExpression: the pattern is not valid.
     """
+    require_thread()
     require_short(pattern)
     if pattern.startswith("***="):
         pattern, flags = pattern[4:], flags + "q"

@@ -189,6 +189,7 @@ for _symbol, _flags, _summary in (
         is_long=True,
         searches_text=True,
         sees_padding=True,
+        limits_itself=True,
     )
     scalar(
         "!" + _symbol,
@@ -200,6 +201,7 @@ for _symbol, _flags, _summary in (
         is_long=True,
         searches_text=True,
         sees_padding=True,
+        limits_itself=True,
     )
 
 
@@ -318,6 +320,7 @@ scalar(
     optional=1,
     is_long=True,
     searches_text=True,
+    limits_itself=True,
 )
 scalar(
     "regexp_count",
@@ -351,6 +354,7 @@ scalar(
     optional=1,
     is_long=True,
     searches_text=True,
+    limits_itself=True,
 )
 scalar(
     "regexp_replace",
@@ -362,6 +366,7 @@ scalar(
     optional=1,
     is_long=True,
     searches_text=True,
+    limits_itself=True,
 )
 scalar(
     "regexp_replace",
@@ -384,6 +389,7 @@ scalar(
     optional=1,
     is_long=True,
     searches_text=True,
+    limits_itself=True,
 )
 scalar(
     "regexp_substr",
@@ -406,6 +412,7 @@ scalar(
     is_long=True,
     is_not_longer=True,
     searches_text=True,
+    limits_itself=True,
 )
 scalar(
     "substring",

@@ -14,6 +14,7 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, INT, TEXT, Type, array, casts
+from phantomdb.core.values.lengths import admit_template
 from phantomdb.core.values.numbers import capped_int
 from phantomdb.core.values.records import read_record
 
@@ -60,8 +61,10 @@ def _quote_nullable(types: Sequence[Type], value: object) -> str:
     return "NULL" if value is None else _quote_any(types, value)
 
 
-scalar("quote_ident", (TEXT,), TEXT, quote_ident, None, "the text quoted as a name in SQL, where needed")
-scalar("quote_literal", (TEXT,), TEXT, quote_literal, None, "the text quoted as a literal in SQL")
+scalar(
+    "quote_ident", (TEXT,), TEXT, quote_ident, None, "the text quoted as a name in SQL, where needed", is_linear=True
+)
+scalar("quote_literal", (TEXT,), TEXT, quote_literal, None, "the text quoted as a literal in SQL", is_linear=True)
 scalar(
     "quote_literal",
     (Like.ANY,),
@@ -71,6 +74,7 @@ scalar(
     "the value quoted as a literal in SQL",
     takes_types=True,
     writes_arguments=True,
+    is_linear=True,
 )
 scalar(
     "quote_nullable",
@@ -83,6 +87,7 @@ scalar(
     is_strict=False,
     is_stable_in_postgresql=True,
     writes_arguments=True,
+    is_linear=True,
 )
 scalar(
     "quote_nullable",
@@ -95,6 +100,7 @@ scalar(
     is_strict=False,
     is_stable_in_postgresql=True,
     writes_arguments=True,
+    is_linear=True,
 )
 
 _SPECIFIER = pattern(r"%(?:(\d+)\$)?(-?)(\*(?:(\d+)\$)?|\d*)(.)?", re.DOTALL | re.ASCII)
@@ -113,6 +119,7 @@ class _Specifier(NamedTuple):
 
 def _parse_template(template: str, count: int) -> tuple[list[_Specifier], str]:
     """The specifiers of a template for `count` values, and the text after the last."""
+    admit_template(template.count("%"))
     specifiers, before, end, taken = [], "", 0, 0
 
     def take(number: str | None) -> int:
@@ -166,7 +173,7 @@ scalar(
     is_made_for_types=True,
     is_stable_in_postgresql=True,
     writes_arguments=True,
-    is_linear=True,  # it leaves a long text to a thread
+    limits_itself=True,
 )
 
 

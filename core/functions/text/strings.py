@@ -103,6 +103,7 @@ scalar(
     is_made_for_types=True,
     is_stable_in_postgresql=True,
     writes_arguments=True,
+    limits_itself=True,
 )
 
 
@@ -158,6 +159,7 @@ scalar(
     "CAST(strlen({0}) AS INTEGER)",
     "number of bytes",
     sees_padding=True,
+    is_linear=True,
 )
 scalar(
     "bit_length",
@@ -166,6 +168,7 @@ scalar(
     lambda text: 8 * len(text.encode()),
     "CAST(8 * strlen({0}) AS INTEGER)",
     "number of bits",
+    is_linear=True,
 )
 
 
@@ -199,7 +202,9 @@ for _name in ("substring", "substr"):
         "the n characters from a position on",
         is_not_longer=True,
     )
-scalar("overlay", (TEXT, TEXT, INT, INT), TEXT, overlay, None, "the text with a part replaced", optional=1)
+scalar(
+    "overlay", (TEXT, TEXT, INT, INT), TEXT, overlay, None, "the text with a part replaced", optional=1, is_linear=True
+)
 scalar(
     "left",
     (TEXT, INT),
@@ -229,6 +234,7 @@ scalar(
     "the n-th part between delimiters; negative counts from the end",
     is_not_longer=True,
     searches_text=True,
+    is_linear=True,
 )
 for _name in ("strpos", "position"):
     scalar(
@@ -239,6 +245,7 @@ for _name in ("strpos", "position"):
         "CAST(strpos({0}, {1}) AS INTEGER)",
         "the position of the second in the first; 0 if absent",
         searches_text=True,
+        is_linear=True,
     )
 for _name in ("starts_with", "^@"):
     scalar(
@@ -250,6 +257,7 @@ for _name in ("starts_with", "^@"):
         "whether the first begins with the second",
         operation=Operation.STARTS_WITH,
         searches_text=True,
+        is_linear=True,
     )
 
 
@@ -272,6 +280,7 @@ scalar(
     _pad_sql("lpad"),
     "the text padded on the left, or cut, to a length",
     optional=1,
+    limits_itself=True,
 )
 scalar(
     "rpad",
@@ -281,6 +290,7 @@ scalar(
     _pad_sql("rpad"),
     "the text padded on the right, or cut, to a length",
     optional=1,
+    limits_itself=True,
 )
 
 
@@ -306,6 +316,7 @@ for _name, _trim, _where in (
         f"the text without blanks, or the characters listed, at {_where}",
         optional=1,
         is_not_longer=True,
+        is_linear=True,
     )
 
 
@@ -337,6 +348,7 @@ scalar(
     fast("strlen({0}) * strlen({2}) < 1000000000", "replace({0}, {1}, {2})"),
     "the text with each occurrence of the second replaced by the third",
     searches_text=True,
+    limits_itself=True,
 )
 scalar(
     "translate",
@@ -345,8 +357,17 @@ scalar(
     Staged(str.translate, _translation),
     "translate({0}, {1}, {2})",
     "the text with each character of the second replaced by that of the third",
+    is_linear=True,
 )
-scalar("reverse", (TEXT,), TEXT, lambda text: text[::-1], fast(ASCII, "reverse({0})"), "the text in reverse order")
+scalar(
+    "reverse",
+    (TEXT,),
+    TEXT,
+    lambda text: text[::-1],
+    fast(ASCII, "reverse({0})"),
+    "the text in reverse order",
+    is_linear=True,
+)
 
 
 # -------------------------------------------------------------------- characters, codes
@@ -377,8 +398,11 @@ scalar(
     lambda text: ord(text[0]) if text else 0,
     fast("{0} <> ''", "unicode({0})"),
     "the code of the first character",
+    is_linear=True,
 )
-scalar("chr", (INT,), TEXT, _chr, fast("{0} > 0 AND {0} < 55296", "chr({0})"), "the character of a code")
+scalar(
+    "chr", (INT,), TEXT, _chr, fast("{0} > 0 AND {0} < 55296", "chr({0})"), "the character of a code", is_linear=True
+)
 scalar(
     "md5",
     (TEXT,),
@@ -388,8 +412,16 @@ scalar(
     "MD5 in hexadecimal",
     is_not_longer=True,
 )
-scalar("to_hex", (INT,), TEXT, lambda n: f"{n & 0xFFFFFFFF:x}", None, "the number in hexadecimal")
-scalar("to_hex", (BIGINT,), TEXT, lambda n: f"{n & 0xFFFFFFFFFFFFFFFF:x}", None, "the number in hexadecimal")
+scalar("to_hex", (INT,), TEXT, lambda n: f"{n & 0xFFFFFFFF:x}", None, "the number in hexadecimal", is_linear=True)
+scalar(
+    "to_hex",
+    (BIGINT,),
+    TEXT,
+    lambda n: f"{n & 0xFFFFFFFFFFFFFFFF:x}",
+    None,
+    "the number in hexadecimal",
+    is_linear=True,
+)
 scalar("pg_client_encoding", (), TEXT, lambda: "UTF8", "'UTF8'", "the encoding of texts", volatility=Volatility.STABLE)
 
 _NORMAL_FORMS = ("NFC", "NFD", "NFKC", "NFKD")

@@ -68,7 +68,15 @@ scalar(
     is_traceless=True,
 )
 scalar(
-    "uuidv4", (), UUID_TYPE, random_uuid, "uuid()", "a random UUID", volatility=Volatility.VOLATILE, is_traceless=True
+    "uuidv4",
+    (),
+    UUID_TYPE,
+    random_uuid,
+    "uuid()",
+    "a random UUID",
+    volatility=Volatility.VOLATILE,
+    is_traceless=True,
+    is_linear=True,
 )
 scalar("uuid_extract_version", (UUID_TYPE,), SMALLINT, _version, None, "the version of a UUID")
 scalar("uuid_extract_timestamp", (UUID_TYPE,), TIMESTAMPTZ, _timestamp, None, "the time in a UUID of version 1 or 7")

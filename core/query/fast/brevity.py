@@ -19,7 +19,7 @@ from phantomdb.core.plans.rewrite import parts_among, walk
 from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.storage.sharding.router import NotNow
-from phantomdb.core.values import JSON_TEXT, Kind
+from phantomdb.core.values import JSON_TEXT, Kind, Type
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -141,7 +141,7 @@ def _searched(node: plan.Node | plan.Expression, catalog: Catalog) -> Iterator[p
 def _limits_itself(part: plan.Part) -> bool:
     if not isinstance(part, plan.Call | plan.TableFunction):
         return False
-    return part.overload.operation is Operation.ROUTINE or part.overload.is_undoable
+    return part.overload.operation is Operation.ROUTINE or part.overload.is_undoable or part.overload.limits_itself
 
 
 def is_brief_setting(expression: plan.Expression) -> bool:
@@ -177,7 +177,7 @@ def _is_cheap(part: plan.Part) -> bool:
         case plan.TableFunction():
             return part.overload.is_linear
         case plan.Cast():
-            return _is_cheap_cast(part)
+            return _is_cheap_cast(part.argument.type, part.type)
         case plan.WindowCall():  # else each row may aggregate, or hold, all others
             return part.frame is None and (part.type.kind in _SHORT or part.call.operation in _PICKS)
         case plan.With():
@@ -199,11 +199,13 @@ def _is_cheap_call(call: plan.Call | plan.AggregateCall) -> bool:
     return overload.is_not_longer or (only_computes and not long_count and call.type.kind in _OF_FIXED_SIZE)
 
 
-def _is_cheap_cast(cast: plan.Cast) -> bool:
-    source, target = cast.argument.type, cast.type
+def _is_cheap_cast(source: Type, target: Type) -> bool:
+    if source.element is not None and (target.element is not None or target.is_text):
+        return _is_cheap_cast(source.element, target.element or target)
+    is_plain = source.kind in _SHORT or source.kind in (Kind.TEXT, Kind.JSON)
     if target.kind is Kind.TEXT:
-        return not (target.is_padded or source.names_object) and (source.kind is Kind.TEXT or source.kind in _SHORT)
-    return target.kind in _OF_FIXED_SIZE or (target.kind is Kind.DECIMAL and source.kind in _SHORT)
+        return is_plain and not (target.is_padded or source.names_object)
+    return target.kind in _OF_FIXED_SIZE or (is_plain and target.kind in (Kind.DECIMAL, Kind.BYTES))
 
 
 class _Growth:

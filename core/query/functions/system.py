@@ -325,6 +325,7 @@ for _name, _extension in (("gen_random_uuid", ""), ("uuid_generate_v4", "uuid-os
         volatility=Volatility.VOLATILE,
         extension=_extension,
         is_traceless=True,
+        is_linear=True,
     )
 
 

@@ -62,27 +62,26 @@ def _define(
             return lambda value: write(compute(first(value)))
         return Staged(lambda one, spans: write(compute(first(one), spans)), last)
 
-    scalar(name, arguments, result, make, summary=summary, is_made_for_types=True, **more)
+    scalar(name, arguments, result, make, summary=summary, is_made_for_types=True, is_linear=True, **more)
 
 
 # -------------------------------------------------------------------- constructors
 
 
-def _range(type_: Type, lower: object, upper: object, bounds: str | None = "[)") -> str:
+def _range(of_range: SpanType, lower: object, upper: object, bounds: str | None = "[)") -> str:
     if bounds is None:
         raise InvalidRange("range constructor flags argument must not be null")
     if bounds not in ("[)", "[]", "(]", "()"):
         raise SyntaxFailure("invalid range bound flags", detail='Valid values are "[]", "[)", "(]", and "()".')
-    of_range = span_type(type_)
     if of_range.usual is not None and (stored := of_range.usual.between(lower, upper, bounds)) is not None:
         return stored
     return of_range.stored(of_range.subtype.spans(lower, upper, bounds))
 
 
-def _multirange(type_: Type, *ranges: str | None) -> str | None:
+def _multirange(of_multirange: SpanType, *ranges: str | None) -> str | None:
     if ranges == (None,):
         return None
-    of_multirange, spans = span_type(type_), list[Span]()
+    spans = list[Span]()
     for value in ranges:
         if value is None:
             raise NullValueNotAllowed("multirange values cannot contain null members")
@@ -98,8 +97,16 @@ _RANGE_CALL: dict[str, Any] = {
 _MULTIRANGE_CALL: dict[str, Any] = {"summary": "the union of the ranges", "is_variadic": True, "is_strict": False}
 for _type in BUILT_IN:
     _element, _multi = span_type(_type).element_type, span_type(_type).multirange_type
-    scalar(_type.name, (_element, _element, TEXT), _type, partial(_range, _type), duckdb_sql.constructed, **_RANGE_CALL)
-    scalar(_multi.name, (_type,), _multi, partial(_multirange, _multi), **_MULTIRANGE_CALL)
+    scalar(
+        _type.name,
+        (_element, _element, TEXT),
+        _type,
+        partial(_range, span_type(_type)),
+        duckdb_sql.constructed,
+        is_linear=True,
+        **_RANGE_CALL,
+    )
+    scalar(_multi.name, (_type,), _multi, partial(_multirange, span_type(_multi)), **_MULTIRANGE_CALL)
     for _same in (_type, _multi):
         scalar(_same.name, (_same,), _same, unchanged, summary="a literal as this type")
 
@@ -112,7 +119,7 @@ for _patterns, _construct, _call in (
         "construct range",
         _patterns,
         _patterns[0],
-        lambda types, _null, *values, construct=_construct: construct(types[0], *values),
+        lambda types, _null, *values, construct=_construct: construct(span_type(types[0]), *values),
         takes_types=True,
         is_internal=True,
         **_call,
