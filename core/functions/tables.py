@@ -116,7 +116,7 @@ for _type in (INT, BIGINT):
         "numbers from the first to the second, by steps of the third",
         optional=1,
         operation=Operation.SERIES,
-        is_linear=True,
+        limits_itself=True,
     )
 _table(
     "generate_series",
@@ -136,7 +136,7 @@ _table(
     None,
     "timestamps from the first to the second, by steps of an interval",
     operation=Operation.SERIES,
-    is_linear=True,
+    limits_itself=True,
 )
 _table(
     "generate_series",
@@ -147,7 +147,7 @@ _table(
     "timestamps from the first to the second, by steps of an interval in the session's zone",
     volatility=Volatility.STABLE,
     operation=Operation.SERIES,
-    is_linear=True,
+    limits_itself=True,
 )
 
 
