@@ -21,7 +21,7 @@ cdef extern from "Python.h":
     Py_UCS4 PyUnicode_ReadChar(object text, Py_ssize_t index) except? 0xFFFFFFFF
 
 cdef enum:
-    INLINE_LENGTH = 10_000           # of what format() reads or makes in a server's loop
+
     CHECKED_LETTERS = 0xFFFF         # between two looks for a cancellation; a mask
 
 cdef enum Case:
@@ -81,8 +81,6 @@ def format_values(parse, quote_ident, quote_literal, tuple writers not None, tem
     cdef tuple specifier
     if template is None:
         return None
-    if len(template) > INLINE_LENGTH:
-        require_thread()
     specifiers, rest = parse(template, len(values))
     for item in specifiers:
         specifier = <tuple> item     # a named one
@@ -100,8 +98,6 @@ def format_values(parse, quote_ident, quote_literal, tuple writers not None, tem
             raise NullValueNotAllowed("null values cannot be formatted as an SQL identifier")
         else:
             text = "NULL" if kind == "L" else ""
-        if length + max(len(text), width or 0) > INLINE_LENGTH:
-            require_thread()
         if width:
             text = text.ljust(limited(width)) if is_left else text.rjust(limited(width))
         length = within_limit(length + len(text)) + len(before)
