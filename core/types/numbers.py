@@ -160,11 +160,11 @@ class Numeric(Primitive):
         return str(decimal(*divmod(typmod - TYPMOD_HEADER, 1 << 16)))
 
     @cached_property
-    def parse(self) -> Callable[[str], Decimal]:  # type: ignore[override]
+    def parse(self) -> Callable[[str], Decimal]:
         return NumericSource(number_in_text, cast_to_numeric(self.type))
 
     @cached_property
-    def format(self) -> Callable[[Decimal], str]:  # type: ignore[override]
+    def format(self) -> Callable[[Decimal], str]:
         return cast_to_text(self.type)
 
     def send(self, value: Decimal, encoding: str) -> bytes:

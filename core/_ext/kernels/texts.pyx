@@ -21,7 +21,6 @@ cdef extern from "Python.h":
     Py_UCS4 PyUnicode_ReadChar(object text, Py_ssize_t index) except? 0xFFFFFFFF
 
 cdef enum:
-
     CHECKED_LETTERS = 0xFFFF         # between two looks for a cancellation; a mask
 
 cdef enum Case:
@@ -103,6 +102,7 @@ def format_values(parse, quote_ident, quote_literal, tuple writers not None, tem
         length = within_limit(length + len(text)) + len(before)
         pieces.append(before)
         pieces.append(text)
+    within_limit(length + len(rest))
     pieces.append(rest)
     return "".join(pieces)
 

@@ -24,6 +24,7 @@ from phantomdb.core.functions.text.strings import hasher, overlay
 from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, INT, NUMERIC, REAL, SMALLINT, TEXT, UUID_TYPE, Type
 
 T = TypeVar("T")
+_LINE_BYTES = 57  # in a line of base64
 
 scalar("||", (BYTES, BYTES), BYTES, lambda a, b: a + b, "({0} || {1})", "the two joined", is_linear=True)
 for _name in ("length", "octet_length"):
@@ -142,7 +143,7 @@ for _bits in (224, 256, 384, 512):
 
 def _base64(data: bytes) -> str:
     """In lines of 76 characters."""
-    return (base64.encodebytes(data) if len(data) > base64.MAXBINSIZE else binascii.b2a_base64(data))[:-1].decode()
+    return (base64.encodebytes(data) if len(data) > _LINE_BYTES else binascii.b2a_base64(data))[:-1].decode()
 
 
 def _escaped(data: bytes) -> str:

@@ -81,10 +81,10 @@ def test_values_are_joined_and_filled_in(seed):
         assert_same(resolve("concat_ws", types).overload.python, oracle.concat_ws(writers), separator, *values)
 
 
-@pytest.mark.parametrize("template", ["%20000s", "%1$s" * 2000, " " * 20_000], ids=["wide", "repeated", "long"])
+@pytest.mark.parametrize("template", ["%200000s", "%1$s" * 20_000, " " * 200_000], ids=["wide", "repeated", "long"])
 def test_format_leaves_a_long_text_to_a_thread(seed, template):
     call = resolve("format", (TEXT, TEXT)).overload.python
     assert limited(call, "%I", "a b") == '"a b"'
-    assert len(call(template, "ten digits")) == 20_000
+    assert len(call(template, "ten digits")) == 200_000
     with pytest.raises(WouldBlock):
         limited(call, template, "ten digits")
