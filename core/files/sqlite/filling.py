@@ -8,8 +8,6 @@ from __future__ import annotations
 
 import graphlib
 from collections.abc import Callable, Iterator, Sequence
-from datetime import datetime, timedelta
-from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.catalog.objects import Table
@@ -19,9 +17,9 @@ from phantomdb.core.files.loading.load import load_batches
 from phantomdb.core.files.loading.replay import Rereading
 from phantomdb.core.files.names import Name, find_table
 from phantomdb.core.files.sqlite import tables as files
+from phantomdb.core.files.sqlite.conversion import Conversion
 from phantomdb.core.files.values import Batch
 from phantomdb.core.functions.text.quoting import quote_ident
-from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Kind
 
 if TYPE_CHECKING:
@@ -29,7 +27,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
 
 Execute = Callable[..., "Result"]  # runs SQL in the session
-_MOMENT = pattern(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d+)?")
 
 
 class _Target(NamedTuple):
@@ -51,8 +48,8 @@ def fill(
     may_replace: bool,
     is_dry_run: bool,
 ) -> list[str]:
-    """Fills all tables, or `only` one, and returns notes on those that it leaves out. `on_rows` is told the number of
-    each table's rows. Without `may_replace`, the tables must be empty."""
+    """Fills all tables, or `only` one, and returns notes on those that it leaves out, and on values that it changes.
+    `on_rows` is told the number of each table's rows. Without `may_replace`, the tables must be empty."""
     notes: list[str] = []
     with open(path, "rb") as file:
         if file.read(len(files.MAGIC)) != files.MAGIC:
@@ -63,7 +60,7 @@ def fill(
         targets = _parents_first(list(_targets(session, path, only, notes)))
         _empty(execute, targets, may_replace=may_replace)
         for target in targets:
-            on_rows(target.name, _load(session, path, target))
+            on_rows(target.name, _load(session, path, target, notes))
         execute("SET CONSTRAINTS ALL IMMEDIATE")
         if not is_dry_run:
             for target in targets:
@@ -117,32 +114,18 @@ def _empty(execute: Execute, targets: Sequence[_Target], *, may_replace: bool) -
         raise NotInThatState(f"there are rows in {', '.join(full)} already: --replace puts the file's in their place")
 
 
-def _load(session: Session, path: str, target: _Target) -> int:
+def _load(session: Session, path: str, target: _Target, notes: list[str]) -> int:
     names = list(target.columns.values())
     by_name = {column.name: column.type for column in target.table.columns}
     types = [by_name[name] for name in names]
+    conversion = Conversion(target.theirs, names, types)
 
-    def converted(batch: Batch) -> Batch:
-        columns = [
-            list(map(_duration, column)) if type_.kind is Kind.INTERVAL else column
-            for column, type_ in zip(batch.columns, types, strict=True)
-        ]
-        return Batch(names, columns, batch.row_count, lambda row: f"{target.theirs}, {batch.locate(row)}")
+    def read() -> Iterator[Batch]:
+        return map(conversion.of, files.batches(path, target.theirs, list(target.columns), types))
 
-    read = partial(files.batches, path, target.theirs, list(target.columns), types)
-    table = session.catalog.table(target.table.id)
-    return load_batches(session, table, names, Rereading(map(converted, read()), lambda: map(converted, read())))
-
-
-def _duration(value: object) -> object:
-    """SQLite has no intervals. Django stores microseconds, and SQLAlchemy the moment that is so long after 1970."""
-    if isinstance(value, int):
-        length = timedelta(microseconds=value)
-    elif isinstance(value, str) and _MOMENT.fullmatch(value):
-        length = datetime.fromisoformat(value) - datetime.fromisoformat("1970-01-01")
-    else:
-        return value
-    return f"{length.days} days {length.seconds}.{length.microseconds:06} seconds"
+    count = load_batches(session, session.catalog.table(target.table.id), names, Rereading(read(), read))
+    notes += conversion.notes.values()
+    return count
 
 
 def _advance_sequences(execute: Execute, path: str, target: _Target) -> None:

@@ -164,3 +164,33 @@ def test_data_only_fills_the_tables_of_the_migrations_or_none(opened: Any, tmp_p
             db.sql(f"INSERT INTO {name} DEFAULT VALUES RETURNING id").scalar() for name in ('"Account"', "device")
         ]
         assert new_ids == [6, 10]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("type_", "given", "stored", "words"),
+    [
+        ("int", "1.5", None, 't, row 2: column "v" is of type integer, and cannot hold 1.5'),
+        ("int", "2.0", "2", ""),
+        ("numeric(5,2)", "1.555", "1.56", 't, row 2: in column "v", values are rounded or cut to fit numeric(5,2)'),
+        ("numeric(5,2)", "0.1 + 0.2", "0.30", ""),
+        ("date", "'2024-01-31 12:00'", "2024-01-31", "rounded or cut to fit date"),
+        ("timestamp", "'2024-01-31 12:00+02'", "2024-01-31 12:00:00", "rounded or cut"),
+        ("timestamp", "'2024-01-31 12:00'", "2024-01-31 12:00:00", ""),
+        ("uuid", "x'000102030405060708090a0b0c0d0e0f'", "00010203-0405-0607-0809-0a0b0c0d0e0f", ""),
+        ("timestamptz", "1706702400.5", "2024-01-31 12:00:00.5+00", "numbers are taken as seconds since 1970"),
+        ("timestamptz", "1706702400000", None, "out of range as seconds"),
+        ("timestamptz", "julianday('2024-01-31')", None, "may be a Julian day"),
+    ],
+)
+def test_data_only_tells_each_value_that_it_changes(
+    tmp_path: Path, type_: str, given: str, stored: str | None, words: str
+) -> None:
+    with closing(sqlite3.connect(tmp_path / "old.db")) as old:
+        old.executescript(f"CREATE TABLE t (v); INSERT INTO t VALUES (NULL), ({given})")
+    with phantomdb.open(tmp_path / "new") as db:
+        db.sql(f"CREATE TABLE t (v {type_})")
+        done = CliRunner().invoke(app, ["import", str(tmp_path / "new"), str(tmp_path / "old.db"), "--data-only"])
+        told = " ".join(str(done.exception or done.output).split())
+        assert words in told if words else "row 2" not in told
+        assert db.sql("SELECT max(v::text) FROM t").scalar() == stored
