@@ -36,17 +36,21 @@ class NodeReport(Struct):
 REPORT = Method("activity.report", bool, NodeReport, timeout_s=5.0, is_repeatable=True)
 SIGNAL = Method("activity.signal", tuple[int, bool], bool)  # the request: a pid, and whether to end its session
 RESET = Method("activity.reset", bool, bool, is_repeatable=True)
+RESET_COUNTS = Method("activity.reset_counts", int, type(None), is_repeatable=True)  # the request: a database's id
 
 
 class ClusterActivity:
     """Collects reports from all nodes, and passes signals on to them. Any thread but the node's loop may call the
     methods."""
 
-    def __init__(self, transactions: Transactions, engine: Callable[[], QueryEngine]) -> None:
-        self._transactions, self._engine = transactions, engine
+    def __init__(
+        self, transactions: Transactions, engine: Callable[[], QueryEngine], is_upgraded: Callable[[int], bool]
+    ) -> None:
+        self._transactions, self._engine, self._is_upgraded = transactions, engine, is_upgraded
         transactions.serve_blocking(REPORT, self._own_report)
         transactions.serve_blocking(SIGNAL, lambda _node, asked: reports.signal(engine(), asked[0], ends=asked[1]))
         transactions.serve_blocking(RESET, self._own_reset)
+        transactions.serve_blocking(RESET_COUNTS, lambda _node, database: reports.reset_counts(engine(), database))
         engine().shared(Backends).nodes = self
 
     def report(self, *, of_statements: bool) -> Report:
@@ -68,12 +72,18 @@ class ClusterActivity:
     def reset(self) -> None:
         self._transactions.wait(self._ask_all(RESET, True))
 
-    async def _ask_all(self, method: Method[Q, A], request: Q) -> dict[int, A | None]:
-        """Send the request to every node. Return the answers by node, with None for a node that has not answered."""
+    def reset_counts(self, database: int) -> None:
+        """Nodes of the previous release have no counts."""
+        self._transactions.wait(self._ask_all(RESET_COUNTS, database, is_new=True))
+
+    async def _ask_all(self, method: Method[Q, A], request: Q, *, is_new: bool = False) -> dict[int, A | None]:
+        """Send the request to every node, or if it `is_new` to those that know it. Return the answers by node, with
+        None for a node that has not answered."""
         agent = self._transactions.agent
         asked = {
             node: agent.requests.ask(node, method, request)
             for node in sorted({agent.host.number, *agent.host.nodes(ROOT), *agent.requests.connected})
+            if not is_new or node == agent.host.number or self._is_upgraded(node)
         }
         answers: dict[int, A | None] = dict.fromkeys(asked)
         for node, answer in asked.items():

@@ -19,7 +19,7 @@ from phantomdb.core.support.budgets import explained
 from phantomdb.core.support.cancellation import Cancellation
 
 if TYPE_CHECKING:
-    from phantomdb.core.activity.messages import Nodes, Tls
+    from phantomdb.core.activity.messages import Nodes, Reset, Tls
     from phantomdb.core.notifications.hub import Listener
 
 T = TypeVar("T")
@@ -36,6 +36,7 @@ class Backends:
         self._mutex = threading.Lock()
         self._by_number: WeakValueDictionary[int, Backend] = WeakValueDictionary()
         self.history = History()
+        self.resets: dict[int, Reset] = {}  # the last pg_stat_reset(), by the id of the database
         self.nodes: Nodes | None = None  # of a cluster
         self.connections_max: int | None = None  # of a server
 

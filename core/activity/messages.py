@@ -93,8 +93,8 @@ class StatementReport(Struct):
 
 
 class Counts(Struct):
-    """What one process has counted since its start, of a table, or with `table` 0 of a whole database. The fields have
-    the names of pg_stat_database."""
+    """What one process has counted since its start or a reset, of a table, or with `table` 0 of a whole database. The
+    fields have the names of pg_stat_database."""
 
     database: str
     table: int = 0
@@ -103,6 +103,14 @@ class Counts(Struct):
     tup_deleted: int = 0
     xact_commit: int = 0
     xact_rollback: int = 0
+
+
+class Reset(Struct):
+    """When the counts of a database were reset, and how many of its transactions had ended by then."""
+
+    at_s: float = 0.0
+    commits: int = 0
+    rollbacks: int = 0
 
 
 class Report(Struct):
@@ -130,3 +138,4 @@ class Nodes(Protocol):
     def report(self, *, of_statements: bool) -> Report: ...
     def signal(self, node: int, pid: int, *, ends: bool) -> bool: ...
     def reset(self) -> None: ...
+    def reset_counts(self, database: int) -> None: ...

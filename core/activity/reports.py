@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import time
 from typing import TYPE_CHECKING
 
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.activity.history import TEXT_MAX
-from phantomdb.core.activity.messages import Counts, LockReport, Login, Report, SessionReport, StatementReport
+from phantomdb.core.activity.messages import Counts, LockReport, Login, Report, Reset, SessionReport, StatementReport
 from phantomdb.core.activity.texts import printable
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.core.storage.locks import Mode, Target
@@ -57,6 +58,16 @@ def signal(engine: QueryEngine, pid: int, *, ends: bool) -> bool:
     return backend is not None
 
 
+def reset_counts(engine: QueryEngine, database: int) -> None:
+    """Lets this process count the transactions and rows of a database from zero."""
+    backends = engine.shared(Backends)
+    ended = backends.history.transactions.get(database) or Reset()
+    backends.resets[database] = Reset(time.time(), ended.commits, ended.rollbacks)
+    for rows in list(engine.tables.layouts.counts.values()):
+        if rows.database == database:
+            rows.inserted = rows.updated = rows.deleted = 0
+
+
 def _session(backend: Backend) -> SessionReport | None:
     """Returns the report of a session, or None if it has no client, does nothing and holds nothing. Such a session may
     only be waiting for the garbage collector."""
@@ -96,11 +107,12 @@ def _session(backend: Backend) -> SessionReport | None:
 
 def _counts(engine: QueryEngine) -> list[Counts]:
     """Returns the counts of each database, and of each of its tables that this process has written."""
-    catalog, transactions = engine.tables.catalogs.local(), engine.shared(Backends).history.transactions
+    catalog, backends = engine.tables.catalogs.local(), engine.shared(Backends)
     of_databases, of_tables = {one.id: Counts(one.name) for one in catalog.databases()}, []
     for number, total in of_databases.items():
-        if (ended := transactions.get(number)) is not None:
-            total.xact_commit, total.xact_rollback = ended.commits, ended.rollbacks
+        if (ended := backends.history.transactions.get(number)) is not None:
+            reset = backends.resets.get(number) or Reset()
+            total.xact_commit, total.xact_rollback = ended.commits - reset.commits, ended.rollbacks - reset.rollbacks
     for table, rows in list(engine.tables.layouts.counts.items()):
         if rows.database in of_databases:
             total = of_databases[rows.database]

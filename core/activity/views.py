@@ -23,6 +23,7 @@ from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import BUILT_IN, Role
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode
 from phantomdb.core.support import stopping
+from phantomdb.core.support.clock import started
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -205,7 +206,15 @@ class Viewer:
             sums[figures.pop("database"), figures.pop("table")].update(figures)
         sessions = Counter([one.database for one in report.sessions])
         for (database, table), total in sums.items():
-            yield {"database": database, "table": table, "numbackends": sessions[database], **total}
+            reset = self._session.backend.all.resets.get(getattr(self._catalog.database(database), "id", 0))
+            since = _datetime_of(reset.at_s) if reset else started()
+            yield {
+                "database": database,
+                "table": table,
+                "numbackends": sessions[database],
+                "stats_reset": since,
+                **total,
+            }
 
     def memory(self) -> Iterator[Row]:
         """Of this process alone. A role that may not see all statements gets only the rows of its own session."""
@@ -318,6 +327,16 @@ class Viewer:
             self._session.backend.all.history.reset()
         else:
             self._nodes.reset()
+
+    def reset_counts(self) -> None:
+        """Resets the counts of the session's database. Raises InsufficientPrivilege."""
+        self._session.identity.require(Role.ADMIN, "reset the counters")
+        if (database := self._catalog.database(self._session.name)) is None:
+            return
+        if self._nodes is None:
+            reports.reset_counts(self._session.engine, database.id)
+        else:
+            self._nodes.reset_counts(database.id)
 
 
 def _mode_of(lock: LockReport) -> Mode:

@@ -118,7 +118,8 @@ _FIELDS_6 = {
 NEWER_FUNCTIONS = frozenset(
     """uuidv4 uuidv7 uuid_extract_timestamp uuid_extract_version pg_export_snapshot pg_ls_tmpdir point
     pg_current_wal_lsn pg_current_wal_insert_lsn pg_current_wal_flush_lsn pg_wal_lsn_diff pg_last_wal_receive_lsn
-    pg_last_wal_replay_lsn pg_last_xact_replay_timestamp""".split()
+    pg_last_wal_replay_lsn pg_last_xact_replay_timestamp pg_stat_reset pg_stat_clear_snapshot
+    pg_stat_force_next_flush""".split()
 )
 _TYPES_6 = frozenset({"point", "cube", "pg_lsn", "xid"})
 _EXTENSIONS_6 = frozenset({"cube", "earthdistance"})

@@ -21,6 +21,7 @@ A = TypeVar("A")
 REPORT = Method("activity.report", bool, Report)  # the request says whether statements are wanted
 SIGNAL = Method("activity.signal", tuple[int, bool], bool)  # the request: a pid, and whether to end its session
 RESET = Method("activity.reset", bool, type(None))
+RESET_COUNTS = Method("activity.reset_counts", int, type(None))  # the request: a database's id
 
 
 class Workers(Protocol):
@@ -38,6 +39,7 @@ class AllProcesses:
         handlers.serve(REPORT, lambda of_statements: self.report(of_statements=of_statements))
         handlers.serve(SIGNAL, lambda asked: self.signal(0, asked[0], ends=asked[1]))
         handlers.serve(RESET, lambda _: self.reset())
+        handlers.serve(RESET_COUNTS, self.reset_counts)
 
     def report(self, *, of_statements: bool) -> Report:
         whole = reports.report(self._engine, of_statements=of_statements)
@@ -53,6 +55,10 @@ class AllProcesses:
         self._engine.shared(Backends).history.reset()
         self._workers.poll_all(RESET, True)
 
+    def reset_counts(self, database: int) -> None:
+        reports.reset_counts(self._engine, database)
+        self._workers.poll_all(RESET_COUNTS, database)
+
 
 class AskingOwner:
     """The worker's side."""
@@ -63,6 +69,7 @@ class AskingOwner:
         link.handlers.serve(REPORT, lambda of_statements: reports.report(engine, of_statements=of_statements))
         link.handlers.serve(SIGNAL, lambda asked: reports.signal(engine, asked[0], ends=asked[1]))
         link.handlers.serve(RESET, lambda _: backends.history.reset())
+        link.handlers.serve(RESET_COUNTS, lambda database: reports.reset_counts(engine, database))
 
     def report(self, *, of_statements: bool) -> Report:
         return self._link.call(REPORT, of_statements)
@@ -72,6 +79,9 @@ class AskingOwner:
 
     def reset(self) -> None:
         self._link.call(RESET, True)
+
+    def reset_counts(self, database: int) -> None:
+        self._link.call(RESET_COUNTS, database)
 
 
 def _summed(statements: list[StatementReport]) -> list[StatementReport]:

@@ -204,6 +204,14 @@ def test_the_statistics_of_statements_are_summed(clients: tuple[Client, Client])
     assert clients[0]("SELECT calls FROM pg_stat_statements WHERE query = 'SELECT max(v) FROM t'") == [(2,)]
 
 
+def test_a_reset_of_the_counters_reaches_every_process(clients: tuple[Client, Client]) -> None:
+    for client in clients:
+        client("UPDATE t SET v = v + 1 WHERE k = 1")
+    updated = "SELECT n_tup_upd FROM pg_stat_user_tables WHERE relname = 't'"
+    assert clients[0](updated) == [(2,)]
+    assert clients[0]("SELECT pg_stat_reset()", updated) == [(0,)]
+
+
 @pytest.mark.slow
 @both_durabilities
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])

@@ -54,6 +54,11 @@ def _reset() -> str:
     return ""
 
 
+def _reset_counts() -> str:
+    _viewer().reset_counts()
+    return ""
+
+
 scalar(
     "pg_notify",
     (TEXT, TEXT),
@@ -106,6 +111,12 @@ scalar(
     needs_rows_if_volatile=True,
 )
 scalar("pg_stat_statements_reset", (), VOID, _reset, None, "empties pg_stat_statements", volatility=Volatility.VOLATILE)
+scalar("pg_stat_reset", (), VOID, _reset_counts, None, "zeroes the database's counters", volatility=Volatility.VOLATILE)
+for _name, _summary in (
+    ("pg_stat_clear_snapshot", "does nothing, since each statement reads the counters anew"),
+    ("pg_stat_force_next_flush", "does nothing, since counts show at once"),
+):
+    scalar(_name, (), VOID, lambda: "", None, _summary, volatility=Volatility.VOLATILE, is_harmless=True)
 register(
     Overload(
         "pg_listening_channels",

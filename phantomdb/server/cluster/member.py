@@ -151,7 +151,7 @@ class Member:
         serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
         sessions = Sessions(self.node, self.transactions, self._following, self._note_lost_follower)
         WeakLockCollector(self.transactions, sessions)
-        ClusterActivity(self.transactions, lambda: served.database.queries)
+        ClusterActivity(self.transactions, lambda: served.database.queries, identity.is_upgraded)
         catch_up = partial(self._current_term, False, 0.0, False)
         self.group_backups = GroupBackups(
             self.transactions, self.router.owners, lambda: served.database.queries, catch_up

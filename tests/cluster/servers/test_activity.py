@@ -63,3 +63,7 @@ def test_sessions_are_seen_and_stopped_from_another_node(tmp_path: Path, monkeyp
         assert three.sql(text).fetchall() == [(1, 1)]
         two.sql("SELECT pg_stat_statements_reset()")
         assert three.sql(text).fetchall() == []
+        inserted = "SELECT n_tup_ins FROM pg_stat_user_tables WHERE relname = 'item'"
+        assert three.sql(inserted).scalar()
+        two.sql("SELECT pg_stat_reset()")
+        assert three.sql(inserted).scalar() == 0

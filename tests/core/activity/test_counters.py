@@ -127,3 +127,18 @@ def test_a_partition_has_no_figures_of_its_own(db: phantomdb.Database) -> None:
     counted = db.sql("SELECT relname, n_tup_ins FROM pg_stat_user_tables WHERE relname <> 't' ORDER BY 1").fetchall()
     assert counted == [("part", None), ("whole", 1)]
     assert db.sql("SELECT tablename FROM pg_stats").fetchall() == [("whole",)]
+
+
+def test_a_reset_zeroes_the_counts_of_its_database_alone(db: phantomdb.Database) -> None:
+    watching, since = db.session("watching"), "SELECT stats_reset FROM pg_stat_database WHERE datname = 'main'"
+    watching.sql("CREATE TABLE w (n int); INSERT INTO w VALUES (1)")
+    db.sql("CREATE ROLE app; INSERT INTO t VALUES (1, 0), (2, 0); DELETE FROM t")
+    with pytest.raises(PhantomError, match="reset the counters"):
+        db.session(role="app").sql("SELECT pg_stat_reset()")
+    before = watching.sql(since).scalar()
+    db.sql("SELECT pg_stat_reset(), pg_stat_force_next_flush(), pg_stat_clear_snapshot()")
+    db.sql("INSERT INTO t VALUES (3, 0)")
+    assert watching.sql(FIGURES).fetchall() == [(2, 0, 1, 0, 0)]
+    assert watching.sql(since).scalar() > before
+    for session in (db, watching):
+        assert session.sql("SELECT n_tup_ins, n_tup_del FROM pg_stat_user_tables").fetchall() == [(1, 0)]

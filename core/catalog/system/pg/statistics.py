@@ -98,12 +98,12 @@ def _databases(context: VirtualContext) -> Iterator[Row]:
 
 def _databases_with_counts(context: VirtualContext) -> Iterator[Row]:
     counts = {row["database"]: row for row in _counts(context) if not row["table"]}
-    names = "numbackends", "xact_commit", "xact_rollback", *[f"tup_{name}" for name in _CHANGES]
+    names = "stats_reset", "numbackends", "xact_commit", "xact_rollback", *[f"tup_{name}" for name in _CHANGES]
     for row in _databases(context):
         if (found := counts.get(row["datname"])) is None:
             yield row
         else:
-            yield {**row, **{name: found[name] for name in names}, "stats_reset": started()}
+            yield {**row, **{name: found[name] for name in names}}
 
 
 def _checkpoints(_context: VirtualContext) -> Iterator[Row]:
