@@ -48,10 +48,14 @@ class ClusterActivity:
     ) -> None:
         self._transactions, self._engine, self._is_upgraded = transactions, engine, is_upgraded
         transactions.serve_blocking(REPORT, self._own_report)
-        transactions.serve_blocking(SIGNAL, lambda _node, asked: reports.signal(engine(), asked[0], ends=asked[1]))
+        transactions.serve_blocking(SIGNAL, self._own_signal)
         transactions.serve_blocking(RESET, self._own_reset)
-        transactions.serve_blocking(RESET_COUNTS, lambda _node, database: reports.reset_counts(engine(), database))
-        engine().shared(Backends).nodes = self
+        transactions.serve_blocking(RESET_COUNTS, self._own_reset_counts)
+        self.attach()
+
+    def attach(self) -> None:
+        """Called again when the node's database has been reopened."""
+        self._engine().shared(Backends).nodes = self
 
     def report(self, *, of_statements: bool) -> Report:
         answers = self._transactions.wait(self._ask_all(REPORT, of_statements))
@@ -92,8 +96,23 @@ class ClusterActivity:
         return answers
 
     def _own_report(self, _node: int, of_statements: bool) -> NodeReport:
+        if (processes := self._engine().shared(Backends).processes) is not None:
+            return NodeReport(processes.report(of_statements=of_statements))
         return NodeReport(reports.report(self._engine(), of_statements=of_statements))
 
+    def _own_signal(self, node: int, request: tuple[int, bool]) -> bool:
+        pid, ends = request
+        if (processes := self._engine().shared(Backends).processes) is not None:
+            return processes.signal(node, pid, ends=ends)
+        return reports.signal(self._engine(), pid, ends=ends)
+
     def _own_reset(self, _node: int, _request: bool) -> bool:
-        self._engine().shared(Backends).history.reset()
+        backends = self._engine().shared(Backends)
+        (backends.processes or backends.history).reset()
         return True
+
+    def _own_reset_counts(self, _node: int, database: int) -> None:
+        if (processes := self._engine().shared(Backends).processes) is not None:
+            processes.reset_counts(database)
+        else:
+            reports.reset_counts(self._engine(), database)

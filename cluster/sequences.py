@@ -47,10 +47,10 @@ def _decoded(data: bytes) -> Sequence:
 
 
 class LeaderCounters:
-    """A follower's way to the counters of one leader. Thread-safe."""
+    """The way of a follower or a worker to the leader's counters. `ask` sends COUNT. Thread-safe."""
 
-    def __init__(self, transactions: Transactions, leader: int) -> None:
-        self._transactions, self._leader = transactions, leader
+    def __init__(self, ask: Callable[[Counting], tuple[int, int]]) -> None:
+        self._ask = ask
 
     def __call__(self, step: Step, sequence: Sequence, value: int, count: int) -> tuple[int, int]:
         """Return the leader's answer. Raises NotLeader if it does not answer."""
@@ -59,11 +59,21 @@ class LeaderCounters:
                 return 0, 0
             raise WouldBlock
         try:
-            return self._transactions.ask(self._leader, COUNT, Counting(step, _encoded(sequence), value, count))
+            return self._ask(Counting(step, _encoded(sequence), value, count))
         except NoAnswer:
             raise NotLeader("the leader has not given the value of a sequence") from None
         except QueryError as error:  # only its code and message have come
             raise type(error)(str(error)) from None
+
+
+def count_for_worker(transactions: Transactions, sequences: SequenceStore, request: Counting) -> tuple[int, int]:
+    """Answer a worker of this node, in a thread that may wait. Raises NotLeader."""
+    leader = transactions.agent.host.replicas[ROOT].raft.leader
+    if transactions.is_current():
+        return sequences.step(request.step, _decoded(request.sequence), request.value, request.count)
+    if not leader:
+        raise NotLeader
+    return transactions.ask(leader, COUNT, request)
 
 
 def serve_counters(transactions: Transactions, sequences: Callable[[], SequenceStore]) -> None:

@@ -1,6 +1,7 @@
 """The lock service: it takes locks of this process's table for another process, a follower or a worker.
 
 It knows nothing of how requests arrive. sessions.py passes on those of followers, attached/session.py those of workers.
+At a follower the table is a RemoteTable, so its workers' locks count as its own at the leader.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ import threading
 from collections import Counter
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from weakref import WeakValueDictionary
 
 from phantomdb.cluster.locks import messages
@@ -20,14 +21,18 @@ from phantomdb.core.errors import DatabaseClosed, TransactionClosed
 from phantomdb.core.storage.locks import Mode, Owner
 from phantomdb.core.support.stopping import thread
 
+if TYPE_CHECKING:
+    from phantomdb.cluster.locks.remote_table import RemoteTable
+
 Answer = bool | Callable[[], bool]  # a function has to be called for the answer, in a thread that may wait
 
 
 class StandIn(Owner):
     """Represents a transaction or client of the other process in the lock table."""
 
-    def __init__(self, pid: int = 0) -> None:
+    def __init__(self, pid: int = 0, *, is_client: bool) -> None:
         super().__init__(pid=pid)
+        self.is_client = is_client
         self.is_cancelled = self.is_waiting = False
         self.numbers: set[int] = set()
 
@@ -39,7 +44,9 @@ class StandIn(Owner):
 class GrantedLocks:
     """The locks of one other process. Thread-safe. No wait for a lock holds the `mutex`."""
 
-    def __init__(self, table: LeadingTable) -> None:
+    stand_in = StandIn
+
+    def __init__(self, table: LeadingTable | RemoteTable) -> None:
         self.table, self.mutex = table, threading.RLock()
         self.owners: dict[int, StandIn] = {}  # by the other's key: the owners that hold or wait
         self._alive: WeakValueDictionary[int, StandIn] = WeakValueDictionary()  # these, and their sessions
@@ -50,10 +57,10 @@ class GrantedLocks:
         """Return the stand-in for an owner, updated with what the request says about the owner."""
         if self.is_closed:
             raise DatabaseClosed
-        owner = self.owners[who.owner] = self._alive.setdefault(who.owner, StandIn())
+        owner = self.owners[who.owner] = self._alive.setdefault(who.owner, self.stand_in(is_client=who.owner > 0))
         owner.age, owner.pid = who.age, who.pid
         if who.party and owner.session is None:
-            owner.session = self._alive.setdefault(who.party, StandIn(pid=who.pid))
+            owner.session = self._alive.setdefault(who.party, self.stand_in(who.pid, is_client=True))
         return owner
 
     # ---------------------------------------------------------------- requests
@@ -73,8 +80,9 @@ class GrantedLocks:
 
         def take(timeout_s: float) -> bool:
             if timeout_s > 0:
-                table.acquire(owner, *lock, timeout_s)
-            elif not table.try_acquire(owner, *lock):
+                (table.acquire if request.keeps else table.wait_for)(owner, *lock, timeout_s)
+                return True
+            if not table.try_acquire(owner, *lock):
                 return False
             if not request.keeps:
                 table.release(owner, [lock])
@@ -82,7 +90,7 @@ class GrantedLocks:
 
         with self.mutex:
             owner = self._described(request)
-            if not table.awaits_nodes(*lock) and ((is_granted := take(0.0)) or request.timeout_s <= 0):
+            if not table.must_ask(*lock) and ((is_granted := take(0.0)) or request.timeout_s <= 0):
                 self._forget_if_idle(request.owner)
                 return is_granted
             return self._waiting(request.owner, partial(take, request.timeout_s))
@@ -148,7 +156,7 @@ class GrantedLocks:
         """Enter the answer to STRONG. The caller counts that request in `told`, and lets no release overtake it."""
         with self.mutex:
             for who, mode in () if self.is_closed else locks:
-                self.table.grant(self._described(who), ("relation", relation), mode)
+                self.table.note_weak(self._described(who), ("relation", relation), mode)
 
     def take_back(self) -> dict[int, int]:
         """Return the relations that are no longer strong, and how often the other was told that they are. It never

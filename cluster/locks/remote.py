@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import threading
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 from weakref import WeakSet
 
@@ -14,7 +15,7 @@ from phantomdb.cluster.locks.messages import CLAIM_TIMEOUTS, Release, Resume, St
 from phantomdb.cluster.locks.remote_table import Lock, RemoteTable
 from phantomdb.cluster.members import FORMAT_OF_CLAIMS, node_of
 from phantomdb.cluster.replica import ROOT
-from phantomdb.cluster.sequences import LeaderCounters
+from phantomdb.cluster.sequences import COUNT, LeaderCounters
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.core.errors import NotLeader, PhantomError
 from phantomdb.core.storage.locks import LockTable, Mode
@@ -41,7 +42,7 @@ class RemoteTerm(Term):
         self.link = Link(transactions, self, leader, int.from_bytes(os.urandom(7)))
         self.lease = self.link.lease  # for FollowerLeases
         self.locks = self.table = RemoteTable(self.link)
-        self.ask_leader_to_count = LeaderCounters(transactions, leader)
+        self.ask_leader_to_count = LeaderCounters(partial(transactions.ask, leader, COUNT))
         self.token = 0  # with which this node can claim its sessions' advisory locks (claims.py); 0: it has none
         self._claimants: WeakSet[AdvisoryHolder] = WeakSet()
         self._listing = threading.Lock()  # guards these
@@ -177,7 +178,10 @@ class LockClient:
         transactions, and so no locks."""
         if (term := self._newest) is None or term.link.session != strong.session:
             return []
-        term.table.make_strong(strong.relation)
+        term.table.count_strong({strong.relation: 1}, 1)
+        if term.table.workers is not None:
+            await self._transactions.in_pool(partial(term.table.collect, strong.relation))
+        term.table.announce_writers(strong.relation)
         await term.link.sent()
         return term.table.lend(strong.relation)
 

@@ -11,6 +11,8 @@ import itertools
 from collections.abc import Iterable, Iterator, Mapping
 
 from phantomdb.cluster.locks import messages
+from phantomdb.cluster.locks.granting import StandIn
+from phantomdb.cluster.locks.leading_table import Workers
 from phantomdb.cluster.locks.link import Link
 from phantomdb.cluster.locks.messages import Acquire, Enter, Release, Who
 from phantomdb.cluster.transactions.requests import Method
@@ -39,6 +41,8 @@ class RemoteTable:
     """Implements Locks. It has no mutex, as finalizers call it too. Where an owner's thread and the node's loop may
     meet, each first writes its own side and then reads the other's, so at least one of them notices."""
 
+    workers: Workers | None = None
+
     def __init__(self, link: Link) -> None:
         self._link = link
         self._keys = itertools.count(-1, -1)
@@ -49,7 +53,8 @@ class RemoteTable:
     def _record(self, owner: Owner) -> _Record:
         record = self._records.get(owner)
         if record is None:
-            record = self._records[owner] = _Record(id(owner) if type(owner) is Owner else next(self._keys))
+            is_client = type(owner) is Owner or (isinstance(owner, StandIn) and owner.is_client)
+            record = self._records[owner] = _Record(id(owner) if is_client else next(self._keys))
         return record
 
     def _who(self, owner: Owner, record: _Record) -> Who:
@@ -201,6 +206,19 @@ class RemoteTable:
     def close(self) -> None:
         """Do nothing: waits end with the term."""
 
+    # ---------------------------------------------------------------- for the lock service of this node's workers
+
+    def must_ask(self, target: Target, mode: Mode) -> bool:
+        return True
+
+    def strong_relations(self) -> set[int]:
+        return set(self.strong.copy())
+
+    def note_weak(self, owner: Owner, target: Target, mode: Mode) -> None:
+        """Note a weak lock that a worker has noted before its relation became strong."""
+        self._record(owner)
+        owner.held.setdefault((target, mode), next(serials))
+
     # ---------------------------------------------------------------- for the node's loop, and for reports
 
     def count_strong(self, counts: Mapping[int, int], sign: int) -> None:
@@ -210,10 +228,14 @@ class RemoteTable:
             else:
                 del self.strong[relation]
 
-    def make_strong(self, relation: int) -> None:
-        """Ask the leader for further weak locks on a relation, and announce the transactions that have written to it: a
-        definition may await their end."""
-        self.count_strong({relation: 1}, 1)
+    def collect(self, relation: int) -> None:
+        """Note the workers' weak locks on a strong relation, and their transactions. It waits for their answers."""
+        if self.workers is not None:
+            self.workers.collect(relation)
+            self.workers.announce(("relation", relation))
+
+    def announce_writers(self, relation: int) -> None:
+        """Announce the transactions that have written to a strong relation: a definition may await their end."""
         for owner in self._records.copy():
             if holds(owner, (("relation", relation), Mode.ROW_EXCLUSIVE)):
                 self.announce(owner.number)

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 class Session(GrantedLocks):
     """The locks of one follower."""
 
+    table: LeadingTable
+
     def __init__(self, transactions: Transactions, claims: Claims, node: int, number: int) -> None:
         agent = transactions.agent
         self.consensus_term = agent.leaderships.of(ROOT).term

@@ -212,6 +212,10 @@ class Transactions:
     def is_in_loop(self) -> bool:
         return threading.get_ident() == self._loop
 
+    def in_pool(self, call: Callable[[], T]) -> Future[T]:
+        """For the loop: run a call in a thread, as serve_blocking() does."""
+        return self._node.host.in_pool(call)
+
     # ---- for the loop: Service -------------------------------------------------------------------
 
     def receive(self, sender: int, body: memoryview) -> None:

@@ -7,6 +7,8 @@ statement that reads only the root and groups that this node leads then needs no
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from phantomdb.cluster._ext.leases import RootLease
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.host import AgentHost
@@ -27,6 +29,7 @@ class TimestampGrants:
         self._root = host.replicas[ROOT]
         self.newest = TimestampGrant()  # the newest grant that is adopted
         self.now = 0  # the root is complete up to here: a snapshot may begin
+        self.on_advance: Callable[[int], object] | None = None  # tells the node's workers
         self.lease = RootLease(self._root, host.now)
         self._next: Future[TimestampGrant] | None = None  # for the calls that came after the last request was sent
         self._is_asking = self._needs_range = False
@@ -85,6 +88,8 @@ class TimestampGrants:
     def advance(self, timestamp: int) -> None:
         """Let snapshots begin at this timestamp. The caller knows that the root's replica is complete up to it."""
         self.now = max(self.now, timestamp)
+        if self.on_advance is not None:
+            self.on_advance(timestamp)
 
     def turn(self) -> None:
         if not self._arriving:

@@ -38,6 +38,7 @@ class Backends:
         self.history = History()
         self.resets: dict[int, Reset] = {}  # the last pg_stat_reset(), by the id of the database
         self.nodes: Nodes | None = None  # of a cluster
+        self.processes: Nodes | None = None  # of this node, if it has workers
         self.connections_max: int | None = None  # of a server
 
     def add(self, backend: Backend) -> None:

@@ -103,7 +103,7 @@ class SequenceStore:
     @property
     def is_remote(self) -> bool:
         """Whether a value may cost a request to the leader."""
-        return self._store.term.is_remote
+        return self._store.term.ask_leader_to_count is not None
 
     def next(self, sequence: Sequence, skipping: Skipping | None = None) -> int:
         """The next value (nextval), or the next that passes the test of `skipping`. May raise SequenceLimit. Raises

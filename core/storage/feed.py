@@ -60,7 +60,7 @@ class Feed(Protocol):
 class RemoteLog(Protocol):
     """A store whose log only another process can read."""
 
-    def remote_feed(self, prefix: int, from_ts: int | None, most_batch_bytes: int) -> Feed: ...
+    def remote_feed(self, prefix: int, from_ts: int | None, most_batch_bytes: int, wanted: Wanted) -> Feed: ...
 
 
 def watch(store: LocalStore, prefix: int, from_ts: int | None, timeout_s: float | None) -> Iterator[Batch]:
@@ -83,7 +83,7 @@ def open_feed(
     store.check_usable()
     most_batch_bytes = most_batch_bytes or MOST_BATCH_BYTES
     if isinstance(store, RemoteLog):
-        return store.remote_feed(prefix, from_ts, most_batch_bytes)
+        return store.remote_feed(prefix, from_ts, most_batch_bytes, wanted)
     open_own = partial(_own_cursor, store, prefix, from_ts, most_batch_bytes, prefixes)
     if prefix != ROWS_PREFIX or (store.replica is None and store.engine.routing is None):
         return open_own()

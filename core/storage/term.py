@@ -41,7 +41,7 @@ class Term:
     """Thread-safe. `first_ts`: all commits up to this timestamp are of earlier terms."""
 
     is_remote = False  # another node grants its locks
-    ask_leader_to_count: Callable[..., tuple[int, int]] | None = None  # if it is remote: catalog/sequences.py
+    ask_leader_to_count: Callable[..., tuple[int, int]] | None = None  # unless it counts itself: sequences.py
 
     def __init__(self, first_ts: int = 0, locks: Locks | None = None) -> None:
         self.first_ts = first_ts

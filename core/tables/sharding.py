@@ -81,7 +81,7 @@ def await_move(tables: TableStore, table: int) -> None:
     """Returns when a move that was put off is over. The root's leader does it, also if this call is stopped."""
     while table in moves.pending(tables.store.engine):
         check()
-        if tables.store.term.leads and tables.moving.acquire(blocking=False):
+        if tables.store.term.leads and not tables.store.is_attached and tables.moving.acquire(blocking=False):
             try:
                 _move(tables, table)
             finally:

@@ -11,7 +11,8 @@ show it, and the work is tried again.
 CREATE INDEX builds in its caller's thread, by way of build(), so that the statistics include all builds. If that fails
 for lack of space or time, the thread continues the build.
 
-In a cluster only the leader does this work. Its server calls resume() after each election.
+In a cluster only the leader does this work, except what a worker has left. Its server calls resume() after each
+election.
 """
 
 from __future__ import annotations
@@ -187,7 +188,9 @@ class Upkeep:
     def _attempt(self) -> bool:
         """Runs one piece of due work; returns whether it is finished."""
         with self._condition:
-            if not self._tables.store.term.leads or (self._tables.store.is_attached and not self._waiting):
+            store = self._tables.store
+            is_of_workers = store.has_workers and not store.term.is_over and (self._waiting or self._left)
+            if not (is_of_workers or (store.term.leads and not store.is_attached)):
                 # The work is the leader's, or the owner's.
                 self._waiting, self._left, self._errors, self._is_sweep_due = [], [], {}, False
                 return True

@@ -8,7 +8,7 @@ from phantomdb.attached.messages import Handlers
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.activity import reports
 from phantomdb.core.activity.backends import Backends
-from phantomdb.core.activity.messages import Report, StatementReport
+from phantomdb.core.activity.messages import Nodes, Report, StatementReport, TrafficTotals
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink
@@ -17,9 +17,9 @@ if TYPE_CHECKING:
 Q = TypeVar("Q")
 A = TypeVar("A")
 
-# A worker answers these for itself, and the owner for all.
+# A worker answers these for itself, and the owner for all processes of all nodes.
 REPORT = Method("activity.report", bool, Report)  # the request says whether statements are wanted
-SIGNAL = Method("activity.signal", tuple[int, bool], bool)  # the request: a pid, and whether to end its session
+SIGNAL = Method("activity.signal", tuple[int, int, bool], bool)  # a node, a pid, and whether to end its session
 RESET = Method("activity.reset", bool, type(None))
 RESET_COUNTS = Method("activity.reset_counts", int, type(None))  # the request: a database's id
 
@@ -33,13 +33,18 @@ class AllProcesses:
 
     def __init__(self, engine: QueryEngine, workers: Workers) -> None:
         self._engine, self._workers = engine, workers
-        engine.shared(Backends).nodes = self
+        backends = self._backends = engine.shared(Backends)
+        backends.processes, backends.nodes = self, backends.nodes or self
 
     def serve(self, handlers: Handlers) -> None:
-        handlers.serve(REPORT, lambda of_statements: self.report(of_statements=of_statements))
-        handlers.serve(SIGNAL, lambda asked: self.signal(0, asked[0], ends=asked[1]))
-        handlers.serve(RESET, lambda _: self.reset())
-        handlers.serve(RESET_COUNTS, self.reset_counts)
+        handlers.serve(REPORT, lambda of_statements: self._all.report(of_statements=of_statements))
+        handlers.serve(SIGNAL, lambda asked: self._all.signal(asked[0], asked[1], ends=asked[2]))
+        handlers.serve(RESET, lambda _: self._all.reset())
+        handlers.serve(RESET_COUNTS, lambda database: self._all.reset_counts(database))  # noqa: PLW0108
+
+    @property
+    def _all(self) -> Nodes:
+        return self._backends.nodes or self
 
     def report(self, *, of_statements: bool) -> Report:
         whole = reports.report(self._engine, of_statements=of_statements)
@@ -49,10 +54,12 @@ class AllProcesses:
         return whole
 
     def signal(self, node: int, pid: int, *, ends: bool) -> bool:
-        return reports.signal(self._engine, pid, ends=ends) or any(self._workers.poll_all(SIGNAL, (pid, ends)).values())
+        return reports.signal(self._engine, pid, ends=ends) or any(
+            self._workers.poll_all(SIGNAL, (node, pid, ends)).values()
+        )
 
     def reset(self) -> None:
-        self._engine.shared(Backends).history.reset()
+        self._backends.history.reset()
         self._workers.poll_all(RESET, True)
 
     def reset_counts(self, database: int) -> None:
@@ -67,7 +74,7 @@ class AskingOwner:
         self._link, backends = link, engine.shared(Backends)
         backends.nodes = self
         link.handlers.serve(REPORT, lambda of_statements: reports.report(engine, of_statements=of_statements))
-        link.handlers.serve(SIGNAL, lambda asked: reports.signal(engine, asked[0], ends=asked[1]))
+        link.handlers.serve(SIGNAL, lambda asked: reports.signal(engine, asked[1], ends=asked[2]))
         link.handlers.serve(RESET, lambda _: backends.history.reset())
         link.handlers.serve(RESET_COUNTS, lambda database: reports.reset_counts(engine, database))
 
@@ -75,7 +82,7 @@ class AskingOwner:
         return self._link.call(REPORT, of_statements)
 
     def signal(self, node: int, pid: int, *, ends: bool) -> bool:
-        return self._link.call(SIGNAL, (pid, ends))
+        return self._link.call(SIGNAL, (node, pid, ends))
 
     def reset(self) -> None:
         self._link.call(RESET, True)
@@ -99,4 +106,7 @@ def _summed(statements: list[StatementReport]) -> list[StatementReport]:
         total.rows += one.rows
         total.total_s += one.total_s
         total.squares += one.squares
+        if one.traffic is not None:
+            total.traffic = total.traffic or TrafficTotals()
+            total.traffic.add(one.traffic)
     return list(sums.values())

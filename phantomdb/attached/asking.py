@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 import sys
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING, TypeVar
 
@@ -17,7 +17,7 @@ from phantomdb.cluster.locks.messages import Acquire, Enter, OfOwner, Release, S
 from phantomdb.cluster.locks.remote_table import WEAK_MODES, Lock, RemoteTable, holds
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core._ext.storage.transactions import row_locks
-from phantomdb.core.errors import DatabaseClosed, ForkedProcess
+from phantomdb.core.errors import DatabaseClosed, ForkedProcess, NotLeader
 from phantomdb.core.storage.locks import Mode, Owner, Target
 from phantomdb.core.storage.locks.table import Watchable
 from phantomdb.core.storage.term import Term
@@ -29,17 +29,18 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 Q = TypeVar("Q")
+Watchers = dict[int, list[Callable[[], object]]]  # by the number of a transaction
 NOTICE_BYTES = 8
 
 
 class _LockLink(Link):
     """Each request is answered before the next is sent, so they keep their order on any channel."""
 
-    def __init__(self, link: OwnerLink, term: Term) -> None:  # the base's would ask a cluster for these
-        self._link, self.term, self.session = link, term, 0
+    def __init__(self, link: OwnerLink, term: Term, session: int) -> None:  # the base's would ask a cluster for these
+        self._link, self.term, self.session = link, term, session
 
     def tell(self, method: Method[Q, bool], request: Q, call: object = None) -> None:
-        with suppress(DatabaseClosed, ForkedProcess):  # then the owner has released everything
+        with suppress(DatabaseClosed, ForkedProcess, NotLeader):  # then the owner has released everything
             self._link.call(method, request)
 
     release = tell
@@ -83,24 +84,29 @@ class _LockLink(Link):
 
 
 class WorkerTable(RemoteTable, Watchable):
-    """The owner's lock table as a worker sees it. `notices` is the socket on which watch() hears from the owner."""
+    """The owner's lock table of one term as a worker sees it. `notices` is the socket on which watch() hears from the
+    owner, and `watchers` are those that wait for it in any term."""
 
-    def __init__(self, link: OwnerLink, term: Term, notices: socket.socket) -> None:
-        super().__init__(_LockLink(link, term))
-        self._owner_link, self.notices = link, notices
-        self._watchers: dict[int, list[Callable[[], object]]] = {}
+    def __init__(self, link: OwnerLink, term: Term, session: int, notices: socket.socket, watchers: Watchers) -> None:
+        super().__init__(_LockLink(link, term, session))
+        self._owner_link, self.notices, self._watchers = link, notices, watchers
         self._announcing = threading.Lock()
 
     def announce(self, number: int) -> None:
         """Does nothing: the owner asks for a number when somebody is about to wait for it."""
 
     def is_known(self, owner: Owner) -> bool:
-        """The owner answers a release from memory, so a server's loop may wait for that."""
-        return False
+        """Unless the owner is a follower it answers a release from memory, so a server's loop may wait for that."""
+        return self._link.term.is_remote and super().is_known(owner)
 
     def answer_strong(self, strong: Strong) -> list[tuple[Who, Mode]]:
         self.count_strong({strong.relation: 1}, 1)
         return self.lend(strong.relation)
+
+    def announce_now(self, number: int) -> None:
+        """Called before a transaction takes intents that the owner's engine does not have."""
+        if number in self._unsent:
+            self.announce_target(("transaction", number))
 
     def announce_target(self, target: Target) -> bool:
         """Answers ANNOUNCE."""
@@ -129,6 +135,11 @@ class WorkerTable(RemoteTable, Watchable):
             if kind == "transaction" and isinstance(number, int):
                 self._unsent.pop(number, None)
         super().release(owner, locks)
+
+    def release_claimed(self, client: Owner, locks: Collection[Lock]) -> None:
+        """Releases locks that the owner has claimed for a client, which has given them up meanwhile."""
+        if locks:
+            self._link.tell(lock_messages.RELEASE, Release(self._link.session, id(client), list(locks)))
 
     def abandon(self, owner: Owner) -> None:
         self._owner_link.soon(lambda: RemoteTable.abandon(self, owner))

@@ -29,8 +29,11 @@ class AttachedDatabase(Database):
         store = self.attached_store = AttachedStore(connection, process_count)
         try:
             store.link.start()
+            if store.replica is None:  # the terms of a node come and go: server/workers/node.py
+                store.enter_term()
             super().__init__(store.home, store.options, name)
-            self.queries.tables.sequences = WorkerSequences(store)
+            if store.replica is None:
+                self.queries.tables.sequences = WorkerSequences(store)
             AskingOwner(self.queries, store.link)
         except BaseException:
             store.close()

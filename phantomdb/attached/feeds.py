@@ -5,26 +5,34 @@ from __future__ import annotations
 import itertools
 import threading
 from collections import deque
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING
+from weakref import WeakValueDictionary
 
 from phantomdb.attached.messages import Handlers
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
-from phantomdb.core.errors import DatabaseClosed, ForkedProcess, PhantomError
-from phantomdb.core.storage.feed import WAIT_MS, Feed, open_feed
+from phantomdb.core.errors import DatabaseClosed, ForkedProcess, GroupUnavailable, NotLeader, PhantomError
+from phantomdb.core.storage.feed import WAIT_MS, Feed, Wanted, open_feed
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink
     from phantomdb.core.storage.store import LocalStore
 
-Batch = tuple[int, list[tuple[bytes, bytes | None, bytes | None]]]
+Write = tuple[bytes, bytes | None, bytes | None]
+Batch = tuple[int, list[Write]]
 CHANGES_MAX, BYTES_MAX = 4096, 1 << 20  # after which an answer gets no further batch
 
-OPEN = Method("feeds.open", tuple[int, int | None, int], tuple[int, int])  # returns its number and position
+# The request has the worker's number for the feed, and the arguments of open_feed(). It returns the position.
+OPEN = Method("feeds.open", tuple[int, int, int | None, int], int)
 # The request has the milliseconds to wait. The answer has batches, and the position after them.
 FETCH = Method("feeds.fetch", tuple[int, int], tuple[list[Batch], int])
 CLOSE = Method("feeds.close", int, type(None))
+HURRY = Method("feeds.hurry", int, type(None))
+# From the owner, whose cursor asks only the groups of these tables. The request is the feed and a timestamp.
+WANTED: Method[tuple[int, int], list[int] | None] = Method("feeds.wanted", tuple[int, int], list[int] | None)  # type: ignore[arg-type]
+Ask = Callable[[Method[tuple[int, int], list[int] | None], tuple[int, int]], list[int] | None]
 
 
 class _Served:
@@ -40,8 +48,10 @@ class _Served:
         self._error: PhantomError | None = None  # for the next fetch, since batches came before it
 
     def fetch(self, wait_ms: int) -> tuple[list[Batch], int]:
-        if self._error is not None:
-            raise self._error
+        if (earlier := self._error) is not None:
+            if isinstance(earlier, GroupUnavailable | NotLeader):  # the cursor can go on later
+                self._error = None
+            raise earlier
         self._stand_at(self.cursor.position_ts)
         if wait_ms:
             self.cursor.wait(min(wait_ms, WAIT_MS))
@@ -76,18 +86,25 @@ class _Served:
 class ServedFeeds:
     """The owner's cursors for one worker."""
 
-    def __init__(self, store: LocalStore, handlers: Handlers) -> None:
-        self._store, self._numbers = store, itertools.count(1)
+    def __init__(self, store: LocalStore, handlers: Handlers, ask: Ask) -> None:
+        self._store, self._ask = store, ask
         self._feeds: dict[int, _Served] = {}
         handlers.serve(OPEN, self._open)
         handlers.serve(FETCH, self._fetch)
         handlers.serve(CLOSE, self._close)
+        handlers.serve(HURRY, self._hurry)
 
-    def _open(self, request: tuple[int, int | None, int]) -> tuple[int, int]:
-        number, cursor = next(self._numbers), open_feed(self._store, *request)
+    def _open(self, request: tuple[int, int, int | None, int]) -> int:
+        number, prefix, from_ts, most_batch_bytes = request
+        cursor = open_feed(
+            self._store, prefix, from_ts, most_batch_bytes, wanted=lambda until: self._ask(WANTED, (number, until))
+        )
         self._feeds[number] = _Served(self._store, cursor)
-        from_ts = request[1]
-        return number, cursor.position_ts if from_ts is None else min(from_ts, cursor.position_ts)
+        return cursor.position_ts if from_ts is None else min(from_ts, cursor.position_ts)
+
+    def _hurry(self, number: int) -> None:
+        if (feed := self._feeds.get(number)) is not None:
+            feed.cursor.hurry()
 
     def _fetch(self, request: tuple[int, int]) -> tuple[list[Batch], int]:
         if (feed := self._feeds.get(request[0])) is None:
@@ -104,26 +121,50 @@ class ServedFeeds:
             self._close(number)
 
 
+class RemoteFeeds:
+    """The worker's side."""
+
+    def __init__(self, link: OwnerLink) -> None:
+        self._link, self._numbers = link, itertools.count(1)
+        self._feeds: WeakValueDictionary[int, RemoteFeed] = WeakValueDictionary()
+        link.handlers.serve(WANTED, self._wanted)
+
+    def open(self, prefix: int, from_ts: int | None, most_batch_bytes: int, wanted: Wanted) -> RemoteFeed:
+        number = next(self._numbers)
+        feed = self._feeds[number] = RemoteFeed(self._link, number, wanted)
+        feed.position_ts = feed.fetched_ts = self._link.call(OPEN, (number, prefix, from_ts, most_batch_bytes))
+        return feed
+
+    def _wanted(self, request: tuple[int, int]) -> list[int] | None:
+        return self._feeds[request[0]].wanted_until(request[1])
+
+
 class RemoteFeed:
-    """Implements Feed."""
+    """Implements Feed, and what OldRows needs of a ShardedFeed."""
 
-    _number = 0
-
-    def __init__(self, link: OwnerLink, prefix: int, from_ts: int | None, most_batch_bytes: int) -> None:
-        self._link = link
-        self._number, self.position_ts = link.call(OPEN, (prefix, from_ts, most_batch_bytes))
+    def __init__(self, link: OwnerLink, number: int, wanted: Wanted) -> None:
+        self._link, self._number, self._wanted = link, number, wanted
         self._batches: deque[Batch] = deque()
-        self._fetched_ts = self.position_ts  # the position after these batches
+        self.position_ts = self.fetched_ts = 0  # the second is the position after these batches
+        self.fetch_count = 0
+        self._told: set[frozenset[int] | None] = set()  # what was wanted during the last fetch
+
+    def wanted_until(self, timestamp: int) -> list[int] | None:
+        tables = self._wanted(timestamp)
+        self._told.add(None if tables is None else frozenset(tables))
+        return None if tables is None else list(tables)
 
     def next_batch(self) -> Batch | None:
         if not self._batches:
-            self._link.engine.check()
-            self.position_ts = self._fetched_ts
-            if self._link.engine.visible_timestamp > self.position_ts:
+            engine = self._link.engine
+            engine.check()
+            self.position_ts = self.fetched_ts
+            if max(engine.visible_timestamp, engine.now() if engine.has_rules else 0) > self.position_ts:
                 self._fetch(0)
         if not self._batches:
             return None
         self.position_ts = self._batches[0][0]
+        self.fetch_count += len(self._told) > 1  # then commits may be missing between any two batches
         return self._batches.popleft()
 
     def wait(self, timeout_ms: int) -> None:
@@ -131,13 +172,19 @@ class RemoteFeed:
             self._fetch(timeout_ms)
 
     def _fetch(self, wait_ms: int) -> None:
-        batches, self._fetched_ts = self._link.call(FETCH, (self._number, wait_ms))
+        self.fetch_count += 1
+        self._told.clear()
+        batches, self.fetched_ts = self._link.call(FETCH, (self._number, wait_ms))
         self._batches += batches
         if not batches:
-            self.position_ts = self._fetched_ts
+            self.position_ts = self.fetched_ts
+
+    def upcoming(self) -> Iterator[Write]:
+        return (write for _, writes in self._batches for write in writes)
 
     def hurry(self) -> None:
-        """Does nothing: the owner's cursor notices each commit by itself."""
+        if self._link.engine.has_rules:  # else the owner's cursor notices each commit by itself
+            self._link.call(HURRY, self._number)
 
     def close(self) -> None:
         number, self._number = self._number, 0

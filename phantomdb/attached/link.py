@@ -5,6 +5,7 @@ The reports are also the sign of life: the owner detaches a worker whose reports
 
 from __future__ import annotations
 
+import itertools
 import os
 import select
 import socket
@@ -13,13 +14,15 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from typing import TypeVar
 
 from phantomdb.attached import messages
 from phantomdb.attached.messages import Handlers, Kept, Needs
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import PhantomError, SnapshotTooOld
+from phantomdb.core.errors.statements import StatementCancelled
+from phantomdb.core.support import stopping
 from phantomdb.protocol._ext.attached.engine import AttachedEngine
 
 Q = TypeVar("Q")
@@ -38,7 +41,7 @@ class OwnerLink:
         self._reporting = threading.RLock()
         self._kept: set[int] = set()  # the snapshots of the last report that the owner has
         self._deferred: deque[Callable[[], object]] = deque()
-        self._answering = threading.local()
+        self._answering, self._numbers = threading.local(), itertools.count(1)
         self._thread = threading.Thread(target=self._run, name="phantomdb-attached", daemon=True)
         _links.add(self)
 
@@ -55,6 +58,34 @@ class OwnerLink:
         """Returns the owner's answer, or raises its error. Raises DatabaseClosed if this worker is detached. `check`
         and `on_stop` are for a long wait, as in AttachedEngine.call()."""
         return messages.result_of(method, self.engine.call(messages.call_of(method, request), check, on_stop))
+
+    def wait_for(self, method: Method[Q, A], request: Q) -> A:
+        """As call(), for work that may wait for other nodes. What stops this thread's statement cancels that work, and
+        is raised unless the work ends in another way."""
+        number, waiting = next(self._numbers), ExitStack()
+        stops: list[BaseException] = []
+        has_waited = False
+
+        def check() -> None:
+            nonlocal has_waited
+            if not has_waited:
+                has_waited = True
+                waiting.enter_context(stopping.waiting())
+            if stops:
+                raise stops[0]
+            stopping.check()
+
+        def stop(error: BaseException) -> None:
+            stops.append(error)
+            self.call(messages.STOP, number)
+
+        try:
+            return messages.result_of(method, self.engine.call(messages.call_of(method, request, number), check, stop))
+        except StatementCancelled as error:
+            raise (stops[0] if stops else error) from None
+        finally:
+            if has_waited:
+                waiting.close()
 
     def soon(self, work: Callable[[], object]) -> None:
         """Calls `work` for a finalizer: at once, unless the owner is waiting for this thread and so may not answer."""

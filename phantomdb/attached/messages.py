@@ -3,8 +3,8 @@
     worker --> owner    ATTACH_GREETING, then one descriptor for each channel (protocol/_ext/attached/messages.pxd)
     owner --> worker    Welcome, then one descriptor for each request
 
-A call is [method, request], and its answer [error or None, result], in MessagePack. Both sides run the same release, so
-these may change with each.
+A call is [method, request, number], and its answer [error or None, result], in MessagePack. Only a call that STOP may
+end has a number. Both sides run the same release, so these may change with each.
 """
 
 from __future__ import annotations
@@ -12,15 +12,19 @@ from __future__ import annotations
 import array
 import socket
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import NamedTuple, TypeVar
 
 import msgspec
 from msgspec import Raw, Struct
 
+from phantomdb.cluster.locks.messages import Weak
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.options import StoredValue
-from phantomdb.core.storage.locks import Target
+from phantomdb.core.storage.locks import Mode, Target
+from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.errors import described, error_of
 from phantomdb.protocol.sockets import NO_SIGNAL
 
@@ -44,7 +48,23 @@ class Welcome(Struct):
     home: str
     options: dict[str, bool | StoredValue | None]
     format: int
+    is_of_node: bool  # the owner is a node of a cluster
+
+
+class Entered(Struct, array_like=True):
+    """The owner's term, which the worker has entered."""
+
+    first_ts: int
+    is_remote: bool
+    engine_term: int  # SharingEngine.term
     strong: dict[int, int]  # as in cluster/locks/messages.py
+
+
+class Resumed(Struct, array_like=True):
+    """The clients whose advisory locks are in the present term now, and those that may still get there."""
+
+    moved: list[int]
+    pending: list[int]
 
 
 class Needs(Struct, array_like=True):
@@ -60,7 +80,7 @@ class Kept(Struct, array_like=True):
     """The answer to a report."""
 
     too_old: list[int]  # the snapshots that it could not keep
-    weak: dict[int, int]  # as in cluster/locks/messages.py
+    weak: Weak
     removed_value_files: list[int]
 
 
@@ -84,6 +104,11 @@ class GiveBack(Struct, array_like=True):
 
 
 WELCOME = Method("welcome", bool, Welcome)  # answers the greeting
+# The request is the worker's number for the term, which its requests for locks name as their session.
+ENTER_TERM = Method("enter_term", int, Entered)
+# The request is that number, and the advisory locks that each client has had in a term that is over.
+RESUME = Method("resume", tuple[int, dict[int, list[tuple[Target, Mode]]]], Resumed)
+STOP = Method("stop", int, type(None))  # the request: the number of a call
 REPORT = Method("report", Needs, Kept)
 GIVE_BACK = Method("give_back", GiveBack, type(None))
 LOCK_RANGES = Method("lock_ranges", GiveBack, int)
@@ -97,7 +122,7 @@ LOG_START = Method("log_start", bool, tuple[int, int])  # log_complete_from_ts a
 ANNOUNCE: Method[Target, bool] = Method("announce", Target, bool)  # type: ignore[arg-type]
 
 encode = msgspec.msgpack.Encoder().encode
-_decode_call = msgspec.msgpack.Decoder(tuple[str, Raw]).decode
+_decode_call = msgspec.msgpack.Decoder(tuple[str, Raw, int]).decode
 _decode_answer = msgspec.msgpack.Decoder(tuple[dict[str, object] | None, Raw]).decode
 
 
@@ -106,25 +131,48 @@ class Handlers:
 
     def __init__(self) -> None:
         self._handlers: dict[str, Callable[[Raw], object]] = {}
+        self._is_stopped: dict[int, bool] = {}  # of the running calls that have a number
+        self._are_all_stopped = False
+        self.serve(STOP, self._stop)
 
     def serve(self, method: Method[Q, A], handler: Callable[[Q], A]) -> None:
         self._handlers[method.name] = lambda request: handler(method.decode_request(request))
 
     def answer(self, call: bytes) -> bytes:
         try:
-            name, request = _decode_call(call)
-            if name not in self._handlers:
+            name, request, number = _decode_call(call)
+            if (handler := self._handlers.get(name)) is None:
                 raise InvalidArgument(f"this process does not answer the call {name}")
-            return encode((None, self._handlers[name](request)))
+            return encode((None, self._until_stopped(number, handler, request) if number else handler(request)))
         except Exception as error:  # noqa: BLE001    passed to the process that asked
             return encode((described(error), None))
+
+    def _until_stopped(self, number: int, handler: Callable[[Raw], object], request: Raw) -> object:
+        self._is_stopped[number], thread.check = False, partial(self._check, number)
+        try:
+            return handler(request)
+        finally:
+            thread.check = None
+            del self._is_stopped[number]
+
+    def _check(self, number: int) -> None:
+        if self._are_all_stopped or self._is_stopped[number]:
+            raise StatementCancelled
+
+    def _stop(self, number: int) -> None:
+        if number in self._is_stopped:  # else it has ended, or the caller asks again
+            self._is_stopped[number] = True
+
+    def stop_all(self) -> None:
+        """Cancels the calls that have a number, from now on."""
+        self._are_all_stopped = True
 
     def clear(self) -> None:
         self._handlers.clear()
 
 
-def call_of(method: Method[Q, A], request: Q) -> bytes:
-    return encode((method.name, request))
+def call_of(method: Method[Q, A], request: Q, number: int = 0) -> bytes:
+    return encode((method.name, request, number))
 
 
 def result_of(method: Method[Q, A], answer: bytes) -> A:

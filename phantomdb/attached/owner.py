@@ -42,11 +42,11 @@ _making = threading.Lock()
 _owners: dict[Database, Owner] = {}
 
 
-def owner_of(database: Database) -> Owner:
+def owner_of(database: Database, first_number: int = 1) -> Owner:
     """The database's Owner, which is made at the first call and closes with it. Raises as Owner does."""
     with _making:
         if (owner := _owners.get(database)) is None:
-            owner = _owners[database] = Owner(database)
+            owner = _owners[database] = Owner(database, first_number)
             database.at_close(lambda: _owners.pop(database).close())
         return owner
 
@@ -54,6 +54,8 @@ def owner_of(database: Database) -> Owner:
 def admit(database: Database, connection: socket.socket, ended: Callable[[], object]) -> None:
     """Answers a worker that has greeted. `ended` is called after its session, or its refusal."""
     try:
+        if database.store.replica is not None:  # its reads would not wait for the cluster's commits
+            raise FeatureNotSupported("attaching a program to a node of a cluster; connect without attach=True")
         owner = owner_of(database)
         session = owner.session_for(connection)
     except (OSError, PhantomError) as error:
@@ -67,14 +69,13 @@ def admit(database: Database, connection: socket.socket, ended: Callable[[], obj
 
 
 class Owner:
-    """Lets workers attach to a SharingDatabase. Close it before the database. Thread-safe.
+    """Lets workers attach to a SharingDatabase. Close it before the database. Thread-safe. It implements Workers
+    for the lock table. The workers' numbers begin at `first_number`.
 
     Raises FeatureNotSupported for any other database, and StorageError."""
 
-    def __init__(self, database: Database) -> None:
+    def __init__(self, database: Database, first_number: int = 1) -> None:
         store = database.store
-        if store.replica is not None:
-            raise FeatureNotSupported("workers for a node of a cluster; add nodes instead")
         if not isinstance(store, SharingStore) or store.options.file_system is not None:
             raise FeatureNotSupported("attaching to a database that is read-only, in memory, or opened by a program")
         self._database, self._store = database, store
@@ -82,7 +83,7 @@ class Owner:
         self._folder = os.path.join(self.directory, ATTACHED)
         self._mutex = threading.Lock()  # guards the sessions, and what the engine keeps for them
         self._sessions: dict[int, WorkerSession] = {}
-        self._numbers = itertools.count(1)
+        self._numbers = itertools.count(first_number)
         self._closed = threading.Event()
         with ExitStack() as stack:
             end_attachments(self.directory)
@@ -95,9 +96,6 @@ class Owner:
         self._holders = Holders(store.engine)
         self._activity = AllProcesses(database.queries, self)
         self._upkeep = database.queries.upkeep  # now, while no worker's work can look like that of an earlier process
-        table = store.lock_table
-        table.collect, table.announce = self._collect, self._announce
-        table.is_of_worker = lambda number: self._holders.worker_of(number) != 0
         store.on_removal = self._note_removal
         self._watchdog = threading.Thread(target=self._watch, name="phantomdb-workers", daemon=True)
         self._watchdog.start()
@@ -119,7 +117,7 @@ class Owner:
         connection.setblocking(True)
         number = next(self._numbers)
         folder = os.path.join(self._folder, str(number))
-        session = WorkerSession(self._store, self._holders, connection, number, folder, self._keep_versions)
+        session = WorkerSession(self._store, self._holders, self, connection, number, folder, self._keep_versions)
         session.on_end.append(partial(self._forget, session))
         session.handlers.serve(messages.STATISTICS, lambda _: self._database.stats())
         session.handlers.serve(messages.RAISE_FORMAT, self._raise_format)
@@ -127,7 +125,8 @@ class Owner:
         session.serve_long(messages.MAINTAIN, self._maintain)
         session.serve_long(messages.VERIFY, lambda _: self._database._verify_files(None))
         session.serve_long(messages.CHECKPOINT, lambda request: self._database.checkpoint(*request))
-        self._sequences.serve(session.handlers)
+        if self._store.replica is None:  # else they count as a follower does
+            self._sequences.serve(session.handlers)
         self._activity.serve(session.handlers)
         return session
 
@@ -144,7 +143,7 @@ class Owner:
             store.sharing_engine.publish()
             options = {item.name: getattr(store.options, item.name) for item in fields(store.options)}
             session.welcome(
-                lambda strong: Welcome(__version__, session.number, store.home, options, store.format, strong),
+                Welcome(__version__, session.number, store.home, options, store.format, store.replica is not None),
                 [store.folder_descriptor, store.sharing_engine.page_descriptor, self._fence, self._numbers_file],
             )
         except (OSError, PhantomError):
@@ -178,6 +177,8 @@ class Owner:
     # ---------------------------------------------------------------- for the sessions
 
     def _keep_versions(self) -> None:
+        if self._store.replica is not None:  # it keeps them by the horizon of its cluster
+            return
         with self._mutex:
             self._store.sharing_engine.keep_versions(min((one.since for one in self._sessions.values()), default=0))
 
@@ -206,7 +207,12 @@ class Owner:
         for session in self._sessions.copy().values():
             session.removed_value_files.extend(numbers)
 
-    def _collect(self, relation: int, _timeout_s: float) -> bool:
+    # ---------------------------------------------------------------- for the lock table
+
+    def has(self, number: int) -> bool:
+        return self._holders.worker_of(number) != 0
+
+    def collect(self, relation: int) -> None:
         """Enters the workers' weak locks on a relation into the lock table. Those of a worker that does not answer end
         with its session."""
         for session in self.sessions():
@@ -215,9 +221,8 @@ class Owner:
             except NoAnswer:
                 while not session.has_ended.wait(CHECK_S):
                     stopping.check()  # the request may be that worker's own, for which its end waits
-        return True
 
-    def _announce(self, target: Target) -> None:
+    def announce(self, target: Target) -> None:
         kind, name = target
         sessions = self.sessions()
         if kind == "transaction":

@@ -8,15 +8,15 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.attached import messages
 from phantomdb.attached.feeds import ServedFeeds
+from phantomdb.attached.granting import WorkerLocks
 from phantomdb.attached.large_commits import ServedCommits
 from phantomdb.attached.messages import GiveBack, Handlers, Kept, Needs, Welcome
-from phantomdb.cluster.locks.granting import HANDLERS, GrantedLocks, Handler
-from phantomdb.cluster.locks.messages import STRONG, Acquire, OfOwner, Strong
+from phantomdb.cluster.locks.leading_table import Workers
+from phantomdb.cluster.locks.messages import STRONG, Strong, Weak
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core._ext.storage.transactions import row_locks
@@ -40,6 +40,7 @@ class WorkerSession:
         self,
         store: SharingStore,
         holders: Holders,
+        workers: Workers,
         connection: socket.socket,
         number: int,
         run_folder: str,
@@ -51,10 +52,10 @@ class WorkerSession:
         self.silent_s = 0.0  # since its last report, as far as the owner was running
         self.removed_value_files: deque[int] = deque()
         self.handlers = Handlers()
-        self.locks = GrantedLocks(store.lock_table)
+        self.locks = WorkerLocks(store, workers, self.handlers)
         self._notices, self._their_notices = messages.blocking_pair()
         self._attachment = Attachment(store.sharing_engine, holders, number, self._notices.fileno(), self._answer)
-        self._feeds = ServedFeeds(store, self.handlers)
+        self._feeds = ServedFeeds(store, self.handlers, self.ask)
         self._commits = ServedCommits(store, self._attachment, self.handlers)
         self._snapshots: dict[int, Snapshot] = {}
         self._changed = threading.Condition()  # guards the next three
@@ -62,40 +63,35 @@ class WorkerSession:
         self._maintaining = 0  # channels that are in a call of serve_long()
         self.is_detached = False
         self.is_welcome = False  # it may be asked
+        self.is_ready = False  # a server's worker has begun to serve
         self.is_replaceable = False  # a server's worker, not a program
         self.has_ended = threading.Event()  # its locks are free
+        self.on_release: list[Callable[[], object]] = []  # called after its last call, before its locks are free
         self.on_end: list[Callable[[], object]] = []
         self._thread = threading.Thread(target=self._run, name="phantomdb-worker", daemon=True)
         self.handlers.serve(messages.REPORT, self._report)
         self.handlers.serve(messages.GIVE_BACK, self._give_back)
         self.handlers.serve(messages.LOCK_RANGES, self._lock_ranges)
-        for method, handler in HANDLERS:
-            self.handlers.serve(method, partial(self._answer_for_locks, handler))
 
     def await_greeting(self) -> None:
         """Returns when the worker has sent its greeting, or has ended. A server's loop has read it already."""
         with suppress(OSError):
             self._connection.recv(len(ATTACH_GREETING), socket.MSG_WAITALL)
 
-    def welcome(self, welcome_with: Callable[[dict[int, int]], Welcome], descriptors: list[int]) -> None:
-        """Sends the Welcome that has the strong relations, and the descriptors. Raises OSError."""
-        with self.locks.mutex, self._their_notices as notices:  # until then collect() skips it
-            messages.send_message(self._connection, messages.encode((None, welcome_with(self.locks.begin()))))
+    def welcome(self, welcome: Welcome, descriptors: list[int]) -> None:
+        """Raises OSError."""
+        with self._their_notices as notices:
+            messages.send_message(self._connection, messages.encode((None, welcome)))
             messages.send_descriptors(self._connection, [*descriptors, notices.fileno()])
             self.is_welcome = True
 
     def collect(self, relation: int) -> None:
         """Enters the worker's weak locks on a relation into the lock table. Raises NoAnswer."""
-        with self.locks.mutex:
-            if self.is_welcome and not self.locks.is_closed:
-                self.locks.told[relation] += 1
-                self.locks.enter_weak(relation, self.ask(STRONG, Strong(0, relation)))
-
-    def _answer_for_locks(self, handler: Handler, request: OfOwner) -> bool:
-        if isinstance(request, Acquire):  # outside the mutex, which this worker's answer may need
-            self._store.lock_table.enter_awaited(request.target)
-        answer = handler(self.locks, request)
-        return answer if isinstance(answer, bool) else answer()
+        if (locks := self.locks.current) is not None:
+            with locks.mutex:
+                if not locks.is_closed:
+                    locks.told[relation] += 1
+                    locks.enter_weak(relation, self.ask(STRONG, Strong(locks.session, relation)))
 
     def start(self) -> None:
         self._thread.start()
@@ -104,7 +100,7 @@ class WorkerSession:
     def has_stalled(self) -> bool:
         """Whether it has been silent for too long. Others wait only for locks that the table knows: before they wait
         for any other, the worker is asked, and detached unless it answers."""
-        is_needed = self.is_replaceable or bool(self.locks.owners)
+        is_needed = self.is_replaceable or bool(self.locks.current and self.locks.current.owners)
         return self.silent_s > (messages.STALL_S if is_needed else messages.IDLE_STALL_S)
 
     def detach(self) -> None:
@@ -114,6 +110,7 @@ class WorkerSession:
                 return
             self.is_detached = True
             self._attachment.stop()
+            self.handlers.stop_all()
             for channel in self._channels:
                 _shut_down(channel, socket.SHUT_RDWR)
             _shut_down(self._connection, socket.SHUT_RD)
@@ -192,6 +189,8 @@ class WorkerSession:
                 self.locks.cancel_waits()
         self._commits.close()
         self._attachment.close()
+        for release in self.on_release:
+            release()
         self.locks.close()
         self._feeds.close()
         self._keep(set())
@@ -214,13 +213,16 @@ class WorkerSession:
 
     def _report(self, needs: Needs) -> Kept:
         self.silent_s = 0.0
-        too_old = self._keep(set(needs.snapshots))
-        self.since = max(self.since, min(needs.since, self._store.engine.visible_timestamp))
+        since = max(self.since, min(needs.since, self._store.engine.visible_timestamp))
+        # A node reports its oldest snapshot to its cluster, all of whose stores then keep what later ones need.
+        too_old = self._keep({*needs.snapshots, *([] if self._store.replica is None else [since])})
+        self.since = since
         self._kept_changed()
         if self._attachment.release_views(needs.newest_view, needs.views):
             self._drop_unused()
         removed = [self.removed_value_files.popleft() for _ in range(len(self.removed_value_files))]
-        return Kept(too_old, self.locks.take_back(), removed)
+        locks = self.locks.current
+        return Kept(too_old, Weak(-1, {}) if locks is None else Weak(locks.session, locks.take_back()), removed)
 
     def _keep(self, timestamps: set[int]) -> list[int]:
         """Holds these snapshots and no others. Returns those that are too old."""

@@ -1,4 +1,7 @@
-"""The store of a server, which workers can read once the first has come. Until then it is an ordinary store."""
+"""The store of a server, which workers can read once the first has come. Until then it is an ordinary store.
+
+That of a node of a cluster can be read from its opening on, so only a node with workers has one.
+"""
 
 from __future__ import annotations
 
@@ -7,12 +10,11 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.cluster.locks.leading_table import LeadingTable, is_strong
+from phantomdb.cluster.locks.leading_table import LeadingTable
 from phantomdb.core.database import Database
 from phantomdb.core.instance import Use, use
 from phantomdb.core.storage.attachments import end_attachments, path_by_descriptor
 from phantomdb.core.storage.file_names import all_numbered
-from phantomdb.core.storage.locks import LockTable, Mode, Owner, Target
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
 from phantomdb.protocol._ext.attached.sharing import SharingEngine
@@ -20,38 +22,6 @@ from phantomdb.protocol._ext.attached.sharing import SharingEngine
 if TYPE_CHECKING:
     from phantomdb.core._ext.search.pieces import PieceCache
     from phantomdb.core.options import Options
-
-
-class OwnerTable(LeadingTable):
-    """A lock table that learns of a worker's transaction only when somebody is about to wait for it.
-
-    `announce` has the workers enter the transaction of a target, or those that use its relation. `is_of_worker` says
-    whether a worker's transaction has this number. Both are None while there have been no workers."""
-
-    announce: Callable[[Target], None] | None = None
-    is_of_worker: Callable[[int], bool] | None = None
-
-    def enter_awaited(self, target: Target) -> None:
-        if self.announce is not None and target[0] == "transaction" and target[1] not in self._entered:
-            self.announce(target)
-
-    def acquire(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> None:
-        self.enter_awaited(target)
-        (LeadingTable if is_strong(target, mode) else LockTable).acquire(self, owner, target, mode, timeout_s)
-
-    def try_acquire(self, owner: Owner, target: Target, mode: Mode) -> bool:
-        self.enter_awaited(target)
-        return (LeadingTable if is_strong(target, mode) else LockTable).try_acquire(self, owner, target, mode)
-
-    def outwait(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> bool:
-        if self.announce is not None and is_strong(target, mode):
-            self.announce(target)
-        return super().outwait(owner, target, mode, timeout_s)
-
-    def watch(self, target: Target, released: Callable[[], object]) -> bool:
-        if self.is_of_worker is not None and isinstance(target[1], int) and self.is_of_worker(target[1]):
-            return False
-        return super().watch(target, released)
 
 
 class _Engine(SharingEngine):
@@ -66,8 +36,11 @@ class SharingStore(LocalStore):
     folder_descriptor = -1  # from the first use of `lasting_directory` on
 
     def _before_background(self) -> None:
-        self.lock_table = OwnerTable()
-        self.term = Term(locks=self.lock_table)
+        if self.replica is None:
+            self.term = Term(locks=LeadingTable())
+        else:
+            self.sharing_engine.share(self.replica)
+            self.has_workers = True
 
     @property
     def sharing_engine(self) -> SharingEngine:

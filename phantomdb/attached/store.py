@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import socket
 import threading
@@ -11,12 +12,14 @@ from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
 from phantomdb.attached import messages
-from phantomdb.attached.asking import RemoteRowLocks, WorkerTable
-from phantomdb.attached.feeds import RemoteFeed
+from phantomdb.attached.asking import RemoteRowLocks, Watchers, WorkerTable
+from phantomdb.attached.feeds import RemoteFeeds
 from phantomdb.attached.large_commits import commit_large
 from phantomdb.attached.link import OwnerLink
 from phantomdb.attached.messages import Kept, Welcome
+from phantomdb.attached.terms import WorkerTerm
 from phantomdb.cluster.locks import messages as lock_messages
+from phantomdb.cluster.locks.messages import Strong, Who
 from phantomdb.core._ext.storage.engine import DURABILITIES
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import FeatureNotSupported
@@ -24,9 +27,9 @@ from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.attachments import path_by_descriptor
 from phantomdb.core.storage.file_names import ATTACHED
+from phantomdb.core.storage.locks import Mode, Target
 from phantomdb.core.storage.store import LocalStore, commit_clock_ts
 from phantomdb.core.storage.store_files import as_file_system, open_tables_max
-from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.core.support import machine
 from phantomdb.core.version import __version__
@@ -39,7 +42,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core._ext.search.pieces import PieceCache
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.storage.feed import Feed
+    from phantomdb.core.storage.feed import Feed, Wanted
 
 DESCRIPTOR_COUNT = 5  # that follow the Welcome
 NO_VALUE_LOG = 1 << 30  # as a threshold: all values stay in the writes, and the owner moves the large ones
@@ -59,7 +62,7 @@ class AttachedStore(LocalStore):
     Raises ConnectionLost, the owner's refusal, and FeatureNotSupported if the owner runs another release."""
 
     is_attached = has_workers = True
-    replica = None
+    term: WorkerTerm
 
     def __init__(self, connection: socket.socket, process_count: int = 1) -> None:  # the base's would open the folder
         with ExitStack() as failure, ExitStack() as descriptors:
@@ -79,13 +82,19 @@ class AttachedStore(LocalStore):
             run_folder = os.path.join(self.directory, ATTACHED, str(welcome.number))
             engine.attach(page, fence, run_folder, self.link.open_channel, self.link.keep)
             engine.installer, engine.row_locks = weakref.WeakMethod(self._install), RemoteRowLocks(self.link)
-            self.term = Term()
-            self.term.locks = self.lock_table = WorkerTable(self.link, self.term, socket.socket(fileno=os.dup(notices)))
+            self._notices = socket.socket(fileno=os.dup(notices))
             failure.pop_all()
-        self.lock_table.count_strong(welcome.strong, 1)
+        # Of a node's replica a worker needs only strict_ts(), which its engine has.
+        self.replica = engine if welcome.is_of_node else None  # type: ignore[assignment]
+        self._watchers: Watchers = {}
+        self._sessions = itertools.count()
+        self.unresumed: list[WorkerTerm] = []  # terms that are over, whose advisory locks may still be claimed
+        self.term = self._new_term()
+        self.leave_term()
+        self._feeds = RemoteFeeds(self.link)
         self.link.on_report = self._note_kept
-        self.link.handlers.serve(lock_messages.STRONG, self.lock_table.answer_strong)
-        self.link.handlers.serve(messages.ANNOUNCE, self.lock_table.announce_target)
+        self.link.handlers.serve(lock_messages.STRONG, self._answer_strong)
+        self.link.handlers.serve(messages.ANNOUNCE, self._announce)
 
     def _take_settings(self, welcome: Welcome) -> None:
         self.worker_number, self.format = welcome.number, welcome.format
@@ -120,9 +129,49 @@ class AttachedStore(LocalStore):
         )
 
     def _note_kept(self, kept: Kept) -> None:
-        self.lock_table.count_strong(kept.weak, -1)
+        if (term := self._newest).session == kept.weak.session:
+            term.table.count_strong(kept.weak.relations, -1)
         for number in kept.removed_value_files:
             self._attached.forget_value_file(number)
+
+    # ---------------------------------------------------------------- terms; one thread at a time changes them
+
+    @property
+    def lock_table(self) -> WorkerTable:
+        return self.term.table
+
+    def _new_term(self) -> WorkerTerm:
+        """The owner may ask for its weak locks before it has answered ENTER_TERM."""
+        self._newest: WorkerTerm = WorkerTerm(self.link, next(self._sessions), self._notices, self._watchers)
+        return self._newest
+
+    def leave_term(self) -> None:
+        if self.replica is not None:
+            self._attached.enter_term(0)
+        if self.term.is_remote and not self.term.is_over:
+            self.unresumed.append(self.term)
+        self.term.end()
+
+    def resume(self) -> None:
+        if self.unresumed and self.term.resume(self.unresumed):
+            self.unresumed = []
+
+    def enter_term(self) -> None:
+        """Continues in the owner's present term. Raises NotLeader if that is over."""
+        self.leave_term()
+        term = self._new_term()
+        entered = self.link.call(messages.ENTER_TERM, term.session)
+        term.begin(entered, is_of_node=self.replica is not None)
+        self.term = term
+        if self.replica is not None:  # last, since a transaction takes this one first, and its commit checks it
+            self._attached.enter_term(entered.engine_term)
+
+    def _announce(self, target: Target) -> bool:
+        return self._newest.table.announce_target(target)
+
+    def _answer_strong(self, strong: Strong) -> list[tuple[Who, Mode]]:
+        term = self._newest
+        return term.table.answer_strong(strong) if term.session == strong.session else []
 
     # ---------------------------------------------------------------- what the owner does
 
@@ -141,8 +190,8 @@ class AttachedStore(LocalStore):
                 check()
         return count
 
-    def remote_feed(self, prefix: int, from_ts: int | None, most_batch_bytes: int) -> Feed:
-        return RemoteFeed(self.link, prefix, from_ts, most_batch_bytes)
+    def remote_feed(self, prefix: int, from_ts: int | None, most_batch_bytes: int, wanted: Wanted) -> Feed:
+        return self._feeds.open(prefix, from_ts, most_batch_bytes, wanted)
 
     def feed_start(self) -> tuple[int, int]:
         return self.link.call(messages.LOG_START, True)
@@ -195,7 +244,7 @@ class AttachedStore(LocalStore):
             self.is_closed = self._is_released = True
             self.engine.refuse()
             self.link.close()
-            self.lock_table.notices.close()
+            self._notices.close()
             self.engine.piece_cache = None
 
 

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from phantomdb.core.support.declarations import Declared, flag, folder, number, text, texts
 
 _DAY_S = 86_400.0
-NO_CLUSTER_WITH_WORKERS = "a server with --workers cannot be a node of a cluster; start it without, and add nodes"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

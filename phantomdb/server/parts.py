@@ -55,7 +55,7 @@ from phantomdb.server.users.report import warn_of_exposure
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
-    from phantomdb.server.cluster.database_host import DatabaseHost
+    from phantomdb.server.cluster.view import Host
 
 log = logging.getLogger("phantomdb.server")
 
@@ -89,10 +89,10 @@ def application(
     options: ServerOptions | None = None,
     listeners: Mapping[str, socket.socket] | None = None,
     tls: ssl.SSLContext | None = None,
-    host: DatabaseHost | None = None,
+    host: Host | None = None,
     admission: Admission | None = None,
     *,
-    home: DatabaseHost | None = None,
+    home: Host | None = None,
 ) -> Starlette:
     """An ASGI application over an open database. The caller still owns the database, and closes it after the server has
     ended. `listeners` has sockets for the frontends' protocols, by name (wires.py); a frontend without a protocol

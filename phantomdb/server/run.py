@@ -9,12 +9,12 @@ import os
 import re
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing, suppress
+from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
 
 from phantomdb.core.errors import InvalidArgument, StorageError
 from phantomdb.core.options import Options
-from phantomdb.core.storage.file_names import NODE
 from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.server import keys, logs
 from phantomdb.server.admission.admission import Admission
@@ -26,7 +26,7 @@ from phantomdb.server.connections import http_config
 from phantomdb.server.ending import GRACE_S, Ending, Server
 from phantomdb.server.interpreter import tune_for_serving
 from phantomdb.server.listening import listen, reserve, take_all_files
-from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS, ServerOptions
+from phantomdb.server.options import ServerOptions
 from phantomdb.server.parts import application
 from phantomdb.server.warming import start_duckdb, warm_up
 from phantomdb.server.wires import scheme_of, wire_frontend
@@ -65,8 +65,6 @@ def serve(
         require_keys(host, keys_file)
     require_usable(options)
     url_host = _bracketed(host) if advertise is None else _advertised(advertise, host)
-    if workers and (join is not None or Path(directory, NODE).exists()):
-        raise InvalidArgument(NO_CLUSTER_WITH_WORKERS)
     own_app = None if app_name is None else load_app(app_name)
     tls = tls_context(certificate, certificate_key)
     tune_for_serving()
@@ -119,6 +117,7 @@ def serve(
                 election_timeout_s=options.election_timeout_s,
                 listened_peer=f"{_bracketed(host)}:{peer_port}",
                 listener=node_listener,
+                has_workers=workers > 0,
             )
         )
         require_keys(host, keys_file)
@@ -135,16 +134,16 @@ def serve(
             )
         if flight is not None:
             urls["flight"] = flight.url
-        supervisor = None
+        supervise = None
         if workers:
-            from phantomdb.attached.owner import owner_of
             from phantomdb.server.workers import settings
             from phantomdb.server.workers.supervisor import Supervisor
 
             ports = {settings.HTTP: listener, **others, **({settings.NODE: node_listener} if node_listener else {})}
-            database_host.has_workers, node_listener, others = True, None, {}
-            supervisor = Supervisor(
-                owner_of(database_host.database),
+            node_listener, others = None, {}
+            supervise = partial(
+                Supervisor,
+                database_host,
                 workers,
                 ports,
                 options,
@@ -155,8 +154,6 @@ def serve(
                 keys_file=keys_file,
                 app=None if app_name is None or own_app is None else (app_name, own_app.version),
             )
-            stack.callback(supervisor.close)
-        ending.is_serving = True
         database_host.watch_failure(ending.fail)
         moves = -1
         while moves != database_host.moves:  # serve again after the database was reopened
@@ -165,6 +162,9 @@ def serve(
                 from phantomdb.server.node.loop import NodeServer
                 from phantomdb.server.node.shared import listening, removed_at_end
 
+                # The workers read one opening of the database, so they end with it.
+                supervisor = None if supervise is None else life.enter_context(closing(supervise()))
+                ending.is_serving = True
                 if options.warm_up:
                     start_duckdb(database)
                 socket_path = os.path.join(directory, SOCKET_NAME)
@@ -173,10 +173,10 @@ def serve(
                     listeners.append(life.enter_context(listening(socket_path)))
                 admission = Admission.of_folder(directory, options)
                 life.callback(admission.close)
+                if node_port and not database_host.moves:
+                    database_host.hold()
                 if listeners:
                     node = NodeServer(database, listeners, None, secret, database_host, tls, admission=admission)
-                    if node_port and not database_host.moves:
-                        database_host.hold()
                     node.start()
                     life.callback(node.close)
                 if listeners and listeners[-1] is not node_listener:

@@ -22,7 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from starlette.requests import HTTPConnection, Request
 
@@ -62,7 +62,8 @@ if TYPE_CHECKING:
     from phantomdb.frontends.graphql.frontend import GraphqlSession
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.authentication import Caller
-    from phantomdb.server.cluster.database_host import DatabaseHost
+    from phantomdb.server.cluster.member import Member
+    from phantomdb.server.cluster.view import Host
 
 T = TypeVar("T")
 SessionFunction = Callable[["Session"], T]
@@ -90,7 +91,7 @@ def _nothing() -> None:
 class Service:
     """The state of one application: `request.app.state.service`. Everything but `work` runs in the event loop."""
 
-    def __init__(self, database: Database, admission: Admission, host: DatabaseHost | None = None) -> None:
+    def __init__(self, database: Database, admission: Admission, host: Host | None = None) -> None:
         self.database, self.admission = database, admission
         database.store.key_names = admission.keys.names
         self.options, self.limits = admission.options, admission.http
@@ -118,6 +119,11 @@ class Service:
         self.token_prefix = ""  # of transactions and pages: in a worker, its number (workers/forwarding.py)
         self.with_workers: Callable[[Iterable[Metric]], Iterable[Metric]] = lambda own: own  # adds their metrics
         self.host = host  # set if the server may join a cluster
+
+    @property
+    def own_member(self) -> Member | None:
+        """The node's part in its cluster, for the routes that only its own process answers, and no worker."""
+        return None if self.host is None else cast("Member | None", self.host.member)
 
     @property
     def running(self) -> int:

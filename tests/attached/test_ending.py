@@ -29,7 +29,7 @@ from phantomdb.core.support.system import IS_PORTABLE
 from tests.support.attached import Owned, owned
 from tests.support.waiting import lock_waiters, until
 
-REQUEST, ANSWER, COMMIT, INVALID = struct.Struct("=IIQQQQQQ"), struct.Struct("=qQQQ"), 1, -12
+REQUEST, ANSWER, COMMIT, INVALID = struct.Struct("=IIQQQQQQQ"), struct.Struct("=qQQQ"), 1, -12
 
 
 def test_a_detached_worker_loses_its_locks_and_answers_nothing(
@@ -186,7 +186,7 @@ def test_the_owner_refuses_malformed_writes(tmp_path: Path, small: dict[str, Any
         worker = one.worker()
         with socket.socket(fileno=worker.attached_store.link.open_channel()) as channel:
             channel.sendall(b"\0")  # a line without mailboxes
-            channel.sendall(REQUEST.pack(COMMIT, 0, 0, 0, 0, 0, 0, len(writes)) + writes)
+            channel.sendall(REQUEST.pack(COMMIT, 0, 0, 0, 0, 0, 0, 0, len(writes)) + writes)
             assert ANSWER.unpack(channel.recv(ANSWER.size, socket.MSG_WAITALL))[0] == INVALID
         worker.kv.put(b"k", b"1")
         assert list(one.db.kv.scan()) == [(b"k", b"1")]

@@ -5,8 +5,6 @@ from __future__ import annotations
 import os
 import signal
 import socket
-import subprocess
-import sys
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -19,7 +17,6 @@ import pytest
 
 import phantomdb
 from phantomdb.core.roles import Role
-from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server import keys
 from tests.support.server.tokens import NOTES, bearer, key_file, token
 from tests.support.server.workers import SHORT_STALL, Served, with_workers
@@ -185,14 +182,6 @@ def test_programs_of_the_machine_reach_the_same_database(server: Served) -> None
     with phantomdb.connect(server.folder) as plain, phantomdb.connect(server.folder, attach=True) as attached:
         plain.sql("UPDATE t SET v = 3 WHERE k = 3")
         assert attached.sql("SELECT v FROM t WHERE k = 3").fetchall() == [(3,)]
-
-
-def test_no_node_can_join(server: Served, tmp_path: Path) -> None:
-    with pytest.raises(phantomdb.PhantomError, match="--workers"):
-        ask(nodes_at(f"127.0.0.1:{server.port}"), "invite", timeout_s=30)
-    command = [sys.executable, "-m", "phantomdb.cli", "serve", str(tmp_path), "--workers", "2", "--join", "127.0.0.1:1"]
-    refused = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert "cannot be a node of a cluster" in refused.stderr
 
 
 @pytest.mark.long

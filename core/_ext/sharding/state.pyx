@@ -34,6 +34,7 @@ def set_rules(Engine engine not None, list keys not None, changes=None):
         note_rule(&found, key, len(key), 0)
     with nogil:
         mutex_lock(&engine.commit_mutex)
+        mutex_lock(&engine.snapshot_mutex)                  # under which an attached engine learns of rules
         if is_all and sharding.rule_changes == expected and sharding.rules_ts <= load_u64(&engine.visible_ts):
             for i in range(RULED_BITS >> 3):
                 sharding.ruled[i] = found.ruled[i]
@@ -43,6 +44,7 @@ def set_rules(Engine engine not None, list keys not None, changes=None):
                 sharding.ruled[i] |= found.ruled[i]
             note_rule(sharding, "", 0, engine.last_ts)
             engine.has_rules = True
+        mutex_unlock(&engine.snapshot_mutex)
         mutex_unlock(&engine.commit_mutex)
 
 

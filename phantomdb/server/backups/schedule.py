@@ -9,7 +9,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
@@ -25,7 +25,8 @@ if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.storage.history import History
     from phantomdb.core.storage.store import LocalStore
-    from phantomdb.server.cluster.database_host import DatabaseHost
+    from phantomdb.server.cluster.member import Member
+    from phantomdb.server.cluster.view import Host
     from phantomdb.server.options import ServerOptions
 
 LOOK_S = 1.0  # between checks whether this node leads
@@ -43,7 +44,7 @@ class _Interrupted(Exception):
 class Schedule:
     """Runs from start() to close(). Any thread may read its public attributes; it is a collector of Prometheus."""
 
-    def __init__(self, store: LocalStore, options: ServerOptions, host: DatabaseHost | None) -> None:
+    def __init__(self, store: LocalStore, options: ServerOptions, host: Host | None) -> None:
         self._store, self.options, self._host = store, options, host
         self.place = place_at(options.backup_to or "", store.home)
         self.error: str | None = None  # of the last attempt
@@ -185,7 +186,7 @@ class Schedule:
         self.is_base_running, self.is_base_wanted = True, False
         member = None if self._host is None else self._host.member
         try:
-            writer.add_base(self._keep_up, None if member is None else member.group_backups.ask)
+            writer.add_base(self._keep_up, None if member is None else cast("Member", member).group_backups.ask)
         except NoRoomForBase as error:
             self._note(DiskFull(f"{error}; make room there, or shorten --backup-keep-s"))
             self._base_error = self.error
@@ -264,7 +265,7 @@ class Schedules:
         self._users: Counter[str] = Counter()
 
     @contextmanager
-    def running(self, store: LocalStore, options: ServerOptions, host: DatabaseHost | None) -> Iterator[Schedule]:
+    def running(self, store: LocalStore, options: ServerOptions, host: Host | None) -> Iterator[Schedule]:
         new = Schedule(store, options, host)
         name = new.place.name
         with self._mutex:

@@ -5,6 +5,7 @@ founding.py       which of several new nodes with the same --join becomes the fi
 served.py         closes and reopens it while the server runs
 outdated.py       stops a server whose folder lacks what its cluster has
 member.py         its consensus, who may read and write here, and the questions of nodes and administrators
+view.py           what the code that serves clients needs of these two, here or in a worker
 server_of_node.py what the node's control (cluster/control/) needs of the server
 options.py        the options that belong to the data, the same on all nodes
 comparison.py     finds a replica whose data differs, by digests (digest.py); rebuilding.py mends one of the root

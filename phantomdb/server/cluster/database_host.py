@@ -15,16 +15,17 @@ import msgspec
 
 from phantomdb.attached.sharing import SharingDatabase
 from phantomdb.cluster.control.condition import Condition
+from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.storage.file_names import CURRENT, NODE
 from phantomdb.core.support import system
 from phantomdb.server.callers import is_loopback
 from phantomdb.server.cluster import outdated
 from phantomdb.server.cluster.served import ServedDatabase, advice_for_damage
+from phantomdb.server.cluster.view import Host
 from phantomdb.server.keys import FILE_NAME, Key
 from phantomdb.server.keys import read as read_keys
 from phantomdb.server.listening import listen
-from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS
 
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity
@@ -90,11 +91,11 @@ def save_secret(file: Path, data: bytes) -> None:
         system.sync(target.fileno())
 
 
-class DatabaseHost(ServedDatabase):
+class DatabaseHost(ServedDatabase, Host):
     """Opens the database in `directory`: as a node if the folder is a node's or `join` names a cluster. Raises
     InvalidArgument and the errors of open()."""
 
-    has_workers = False
+    member: Member | None
 
     def __init__(
         self,
@@ -110,16 +111,18 @@ class DatabaseHost(ServedDatabase):
         election_timeout_s: float = 0,
         listened_peer: str = "",
         listener: socket.socket | None = None,
+        has_workers: bool = False,
     ) -> None:
         """`certificate` is the one for HTTPS. An `election_timeout_s` below the default stands for that.
         `listened_peer`: where it listens for other nodes, if not at `addresses.peer`. With the `listener` of its node
         port it may be among those that `join` lists (founding.py)."""
         super().__init__(directory, options, secrets, app)
+        self._node_class = SharingDatabase if has_workers else Database
         if addresses.zone and not (len(addresses.zone) <= ZONE_MAX and addresses.zone.isprintable()):
             raise InvalidArgument(f"the name of a zone has at most {ZONE_MAX} printable characters")
         self.certificate, self._addresses, self._lease_reads = certificate, addresses, lease_reads
         self._election_timeout_s, self._listened_peer = election_timeout_s, listened_peer or addresses.peer
-        self.member: Member | None = None
+        self.member = None
         self._others: Target | None = None  # the nodes that --join names
         self._held_until = 0.0  # see hold()
         outdated.require_unmarked(self.directory, joins=join is not None)
@@ -252,8 +255,6 @@ class DatabaseHost(ServedDatabase):
         defers_grant: bool = False,
         is_taken: bool = False,
     ) -> Term | None:
-        """Called before any read or write for a client; see Member.require(). A server that stands alone returns None.
-        Raises NotLeader."""
         self._require_sound()
         if self.member is None:
             return None
@@ -266,22 +267,12 @@ class DatabaseHost(ServedDatabase):
             is_taken=is_taken,
         )
 
-    def is_current(self, term: Term | None) -> bool:
-        """Whether a read of all tables is strict here without require(), which may wait. `term`: of the request."""
-        if self._held_until or self.failure is not None:
-            return False
-        store = self.database.store
-        if (replica := store.replica) is None:
-            return True
-        return term is not None and not term.is_over and not store.is_sharded and replica.strict_ts() > 0
-
-    def named(self, error: NotLeader) -> NotLeader:
-        """The error with the leader's address, for a client that tried to write on a follower."""
-        return error if self.member is None or error.leader else self.member.elsewhere()
+    @property
+    def is_holding_back(self) -> bool:
+        return bool(self._held_until) or self.failure is not None
 
     def is_node(self, what: str, arguments: tuple[Any, ...]) -> bool:
-        """Whether this is one of the questions that nodes ask each other, from a node of this cluster. A server that
-        stands alone knows no cluster, and believes a node that has one of its keys."""
+        """A server that stands alone knows no cluster, and believes a node that has one of its keys."""
         if self.member is not None:
             return self.member.is_node(what, arguments)
         try:
@@ -291,15 +282,12 @@ class DatabaseHost(ServedDatabase):
             return False
 
     def asked(self, what: str, arguments: list[Any]) -> object:
-        """Answer the request of a node or an administrator. NotLeader means: retry, or ask the leader."""
         if self.member is not None:
             return self.member.asked(what, arguments)
         if what == "places":
             self._asked_by_node(*arguments[1:3])
         if what != "invite":
             raise InvalidArgument("this server stands alone; phantomdb serve DIR --join makes another one its follower")
-        if self.has_workers:
-            raise InvalidArgument(NO_CLUSTER_WITH_WORKERS)
         if not self._addresses.client:
             raise InvalidArgument("this server has no --node-port, so no other node can join it")
         self._require_sound()

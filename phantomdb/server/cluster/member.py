@@ -59,14 +59,12 @@ from phantomdb.core.storage.limits import (
     FORMAT_OF_TYPES,
     FORMAT_REPLICATED,
 )
-from phantomdb.core.storage.locks import advisory
 from phantomdb.core.storage.permissions import restrict
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
 from phantomdb.core.support import clock, stopping
 from phantomdb.protocol.errors import NodeRemoved, NumberTaken
 from phantomdb.protocol.questions import ask_once
-from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.sockets import shown
 from phantomdb.server.backups.in_groups import GroupBackups
 from phantomdb.server.cluster import status
@@ -80,11 +78,11 @@ from phantomdb.server.cluster.options import SharedOptions
 from phantomdb.server.cluster.rebuilding import Rebuilding
 from phantomdb.server.cluster.server_of_node import ServerOfNode
 from phantomdb.server.cluster.temporary import TemporaryTables
+from phantomdb.server.cluster.view import MemberView
 from phantomdb.server.keys import FILE_NAME
 from phantomdb.server.node.gate import SECRET_FILE
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.served import ServedDatabase
 
@@ -101,7 +99,7 @@ RESTRICT = Method("folder.restrict", bool, type(None), is_repeatable=True)
 log = logging.getLogger("phantomdb.server")
 
 
-class Member:
+class Member(MemberView):
     """Runs from start() to close(). Raises NewerFormat if the cluster uses a newer format."""
 
     def __init__(
@@ -130,6 +128,7 @@ class Member:
         self.transactions = Transactions(self.groups)
         self._controller = controller = Controller(identity, self.groups, self.transactions, self.server)
         self.gossip, self.health, self.handover = controller.gossip, controller.health, controller.handover
+        self.working = self.handover.working
         self.supervisor, self._membership = controller.supervisor, controller.membership
         if keys is not None:
             self._keep_keys(keys, transport)
@@ -138,7 +137,7 @@ class Member:
         )
         self.router = ClusterRouter(self.transactions, self.groups)
         self.router.attach(served.database.store)
-        served.database.store.allowed_format = self._allowed_format
+        served.database.store.allowed_format = self.allowed_format
         self._following = LockClient(self.transactions, self.node.root)
         on_root = self.transactions.agent.grants.lease
         self.has_leases = FollowerLeases(on_root, served, identity, self.gossip.conditions, lambda: self.is_sound).hold
@@ -151,14 +150,14 @@ class Member:
         serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
         sessions = Sessions(self.node, self.transactions, self._following, self._note_lost_follower)
         WeakLockCollector(self.transactions, sessions)
-        ClusterActivity(self.transactions, lambda: served.database.queries, identity.is_upgraded)
+        self._activity = ClusterActivity(self.transactions, lambda: served.database.queries, identity.is_upgraded)
         catch_up = partial(self._current_term, False, 0.0, False)
         self.group_backups = GroupBackups(
             self.transactions, self.router.owners, lambda: served.database.queries, catch_up
         )
         self.rebuilding = Rebuilding(identity, self.node.root, self.gossip, self.transactions)
         self.comparison = Comparison(self.groups, self.transactions, self.rebuilding)
-        self.temporary_tables = TemporaryTables(served, self.node.raft, self.require)
+        self.temporary_tables = TemporaryTables(lambda: served.database, self)
         self._restoring = Restoring()
         self._fresh_at = float("-inf")  # all commits before this time are readable here
         self._resumed: Term | None = None  # the last term whose upkeep has begun
@@ -220,7 +219,8 @@ class Member:
         before = served.database.store
         served.move(lambda: served.reopen(lambda: arrival.install(before)))
         self.router.attach(served.database.store)
-        served.database.store.allowed_format = self._allowed_format
+        served.database.store.allowed_format = self.allowed_format
+        self._activity.attach()
         self.health.apply_time(served.database.store)
         self.rebuilding.replaced()
         log.info("cluster", extra={"facts": {"node": self.replica, "is": "up to date by another node's tables"}})
@@ -238,12 +238,6 @@ class Member:
         defers_grant: bool = False,
         is_taken: bool = False,
     ) -> Term | None:
-        """Return once all that was committed before the call is readable here. The result is the term in which the
-        call's statements run. With `reads_anywhere`, data may be up to `max_staleness_s` old, and the result may be
-        None: this node can only read. Unless the call is `in_transaction`, it waits while the root changes hands.
-        With `defers_grant`, the call runs in this thread, and its timestamp grant may wait until it needs one. A call
-        that `is_taken` from another node, by `takes_sessions`, runs even if this one has begun to stop since. Raises
-        NotLeader if another node has to take the call."""
         own = self.term
         if defers_grant and self.has_leases(own, in_transaction=in_transaction) and self.transactions.defer_grant():
             return own
@@ -259,6 +253,12 @@ class Member:
                 raise self.elsewhere("this node is stopping")
             if not self.is_paused:  # else the pause began meanwhile, and has not seen this call
                 return term
+
+    @property
+    def admits_under_lease(self) -> bool:
+        """Whether require() returns the term at once for as long as this node has its lease as the leader."""
+        is_running = self.transactions.agent.oracle.is_running and self.health.time.epoch_ns is not None
+        return self.term.leads and is_running and self.takes_sessions
 
     def _current_term(self, reads_anywhere: bool, max_staleness_s: float, needs_leader: bool) -> Term | None:
         began, raft = time.monotonic(), self.node.raft
@@ -292,14 +292,6 @@ class Member:
                 raise self.elsewhere("this node has not caught up with the cluster yet")
             time.sleep(PAUSE_S)
 
-    def carry_over(self, session: Session) -> None:
-        """Take a session into the term that require() has returned, which costs it its transaction. Raises NotLeader
-        if it has lost advisory locks or temporary tables."""
-        if session.advisory_holder.is_lost:
-            raise NotLeader(advisory.LOST)
-        session.transaction_state.lose()
-        self.temporary_tables.require(session.temporary)
-
     def _require_time(self, deadline: float) -> None:
         """Wait until the cluster's time is known: a node that has just started must not trust its machine's clock.
         Raises NotLeader at the deadline."""
@@ -321,38 +313,42 @@ class Member:
 
     @property
     def runs_anywhere(self) -> bool:
-        """Whether followers can run statements. They cannot while a leader of 0.3.0 keeps the format of 0.1.0."""
         return self.router.attach(self.node.log.store)
 
     @property
     def is_sharded(self) -> bool:
-        """Whether there are groups. Until then a statement costs least at the leader."""
         return self._served.database.store.is_sharded
 
-    def other_leader(self, hash_slot: int) -> int:
-        """The node that leads the group of a hash slot; 0 if that is this one, or none that is connected."""
+    @property
+    def leader(self) -> int:
+        return self.node.raft.leader
+
+    @property
+    def consensus_term(self) -> int:
+        return self.node.raft.term
+
+    @property
+    def members(self) -> formats.Members:
+        return self.node.raft.members
+
+    @property
+    def neighbours(self) -> Collection[int]:
+        return self.node.neighbours
+
+    def leader_of(self, hash_slot: int) -> int:
         owners = self.groups.map.owners
-        node = self.groups.leader(owners[hash_slot]) if owners else 0
-        return node if node != self.replica and node in self.node.neighbours and node in self.identity.locations else 0
+        return self.groups.leader(owners[hash_slot]) if owners else 0
 
     @property
     def takes_sessions(self) -> bool:
-        """Whether the clients of other nodes may begin transactions here."""
         return self._served.failure is None and self.is_sound and not self.is_paused
 
-    def keeps(self, unreachable: Collection[str]) -> bool:
-        """Whether a client that cannot reach these addresses stays at this node, even if it does not lead."""
-        leader = self.identity.locations.get(self.node.raft.leader)
-        return self.is_sharded or (leader is not None and shown(host_of(leader.client)) in unreachable)
-
     def down(self) -> list[str | None]:
-        """The addresses of the nodes that do not answer this one."""
         return [node.address for node in self.seen().nodes if not node.is_alive]
 
     @property
     def expects_leader(self) -> bool:
-        """Whether this node knows a leader, or has lost one so recently that calls should wait for the election. A
-        leader that has stepped down for lack of a majority expects none: the others elect without it."""
+        """A leader that has stepped down for lack of a majority expects none: the others elect without it."""
         root, raft = self.node.root, self.node.raft
         if raft.leader or raft.term == root.led_term:
             return bool(raft.leader)
@@ -365,31 +361,24 @@ class Member:
 
     @property
     def term(self) -> Term:
-        """The term in which this node leads or runs statements as a follower; otherwise one that is over."""
         return self.node.log.store.term
 
     @property
     def is_sound(self) -> bool:
-        """Whether new clients may read this node's data, as far as it knows."""
         health = self.health
         is_unable = health.fault is not None and (health.is_stuck or health.takes_no_newcomers)
         return not (self.identity.differs or self.node.raft.is_recovering or is_unable)
 
     @property
     def is_paused(self) -> bool:
-        """Whether require() makes newcomers wait."""
         return self.node.root.is_paused
 
     def witness(self) -> int | None:
-        """An entry after which the current leader commits whatever is sent to it from now on, for has_ended_at(). None
-        if this node has none yet."""
         raft = self.node.raft
         newest = raft.term_index.newest
         return newest.last if newest.term == raft.term else None
 
     def has_ended_at(self, term: int, entry: int) -> bool:
-        """Whether this term of consensus has certainly ended without an entry after this one. Waits for an election."""
-
         def is_last(raft: Raft, _now: float) -> bool:
             last = raft.term_index.last_of(term)
             return raft.term_index.at(raft.committed).term > term and last is not None and last <= entry
@@ -401,41 +390,6 @@ class Member:
             self._current_term(reads_anywhere=True, max_staleness_s=0, needs_leader=False)
             return self.node.call(is_last, ATTEMPT_S)
         return False
-
-    @property
-    def leads(self) -> bool:
-        """Whether this node leads, as far as it knows; require() makes sure."""
-        return self.node.raft.leader == self.replica
-
-    @property
-    def leader_url(self) -> str | None:
-        """The leader's URL, which may be this node's. None: no leader is known."""
-        leader = self.identity.locations.get(self.node.raft.leader)
-        return None if leader is None else leader.http
-
-    def elsewhere(self, reason: str = "") -> NotLeader:
-        """The error that sends a client to the leader, or to any other node."""
-        leader = self.identity.locations.get(self.node.raft.leader)
-        if leader is None or leader.replica == self.replica:
-            return NotLeader(
-                reason
-                or "the nodes that can reach each other are not a majority of this cluster, or are "
-                "just electing a leader"
-            )
-        error = NotLeader(
-            f"{reason and f'{reason}; '}another node leads the cluster: {leader.http}, phantomdb://{leader.client}"
-        )
-        error.leader, error.url = leader.client, leader.http
-        return error
-
-    def clients(self) -> list[tuple[str, None]]:
-        """Where clients find the nodes."""
-        members = self.node.raft.members.all
-        return [
-            (location.client, None)
-            for location in list(self.identity.locations.values())
-            if location.replica in members
-        ]
 
     # ---------------------------------------------------------------- in the background
 
@@ -449,12 +403,12 @@ class Member:
 
     def _look_after_database(self) -> None:
         self.router.attach(self.node.log.store)
-        self.node.log.store.raise_format(self._allowed_format())  # the leader may define what only it has
+        self.node.log.store.raise_format(self.allowed_format())  # the leader may define what only it has
         self._resume_upkeep()
         if self.node.root.is_leading:
             self._sharding.tick()
 
-    def _allowed_format(self) -> int:
+    def allowed_format(self) -> int:
         """The newest format of a folder that all nodes read, by the format that the cluster has finalized."""
         used = self.node.raft.members.format
         if used >= formats.FORMAT_OF_LARGE_VALUES:
@@ -479,7 +433,7 @@ class Member:
             return
         is_new, self._resumed = term is not self._resumed, term
         has_lost, self._has_lost_follower = self._has_lost_follower, False
-        allowed = self._allowed_format()
+        allowed = self.allowed_format()
         if (term is not self._rebuilt[0] or allowed > self._rebuilt[1]) and allowed >= FORMAT_OF_TYPES:
             self._rebuilt = term, allowed
             threading.Thread(target=_rebuild_outdated, args=(database,), name="phantomdb-rebuild", daemon=True).start()

@@ -43,8 +43,7 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
     from phantomdb.core.storage.term import Term
-    from phantomdb.server.cluster.database_host import DatabaseHost
-    from phantomdb.server.cluster.member import Member
+    from phantomdb.server.cluster.view import Host, MemberView
 
 OWN = frozenset(("/", "/graphiql", "/openapi.json", "/health", "/ready", "/metrics", "/backup"))
 READABLE = ("/sql", "/pages", "/collections", "/catalog")
@@ -89,13 +88,13 @@ class _Elsewhere(Exception):
         self.node, self.only_reads = node, only_reads
 
 
-def _offer(member: Member, hash_slot: int, only_reads: bool) -> None:
+def _offer(member: MemberView, hash_slot: int, only_reads: bool) -> None:
     if node := member.other_leader(hash_slot):
         raise _Elsewhere(node, only_reads)
 
 
 class Relay:
-    def __init__(self, app: ASGIApp, host: DatabaseHost) -> None:
+    def __init__(self, app: ASGIApp, host: Host) -> None:
         self._app, self._host = app, host
         self._upstreams = Upstreams(self._trusting)
         self._tls: ssl.SSLContext | None = None
@@ -130,7 +129,7 @@ class Relay:
             self._upstreams.close()
         await send(message)
 
-    async def _route(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
+    async def _route(self, member: MemberView, scope: Scope, receive: Receive, send: Send) -> None:
         term, headers, holder = member.term, dict(scope["headers"]), _holder(member, scope)
         passed_on = headers.get(PASSED_ON)
         if holder is not None:
@@ -154,12 +153,12 @@ class Relay:
             and b"phantom-transaction" not in headers
         ):
             await self._answer_in_any_term(member, scope, receive, send)
-        elif term.leads and passed_on in (None, _mark(member.node.raft.term)):
+        elif term.leads and passed_on in (None, _mark(member.consensus_term)):
             await self._answer_here(member, term, scope, receive, send)
         else:
             await self._forward(member, scope, receive, send)
 
-    async def _forward(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
+    async def _forward(self, member: MemberView, scope: Scope, receive: Receive, send: Send) -> None:
         scope["route"] = _ROUTE
         if isinstance(caller := scope["state"]["caller"], failures.Forbidden):
             raise caller  # only this node sees the client's address
@@ -169,7 +168,7 @@ class Relay:
         await body.begin()
         await _unless_gone(self._at_leader(member, scope, body, send), body)
 
-    async def _answer_in_any_term(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
+    async def _answer_in_any_term(self, member: MemberView, scope: Scope, receive: Receive, send: Send) -> None:
         """A request that the end of a term has stopped without any effect runs again in the next."""
         body, deadline = _Body(receive), inf
         await body.begin()
@@ -204,14 +203,14 @@ class Relay:
             deadline = min(deadline, time.monotonic() + SEARCH_S)
             await asyncio.sleep(PAUSE_S)
 
-    async def _answer_at_rows(self, member: Member, node: int, scope: Scope, body: _Body, send: Send) -> Delivery:
+    async def _answer_at_rows(self, member: MemberView, node: int, scope: Scope, body: _Body, send: Send) -> Delivery:
         attempt = _Attempt(member.identity.locations[node].http, 0, None, TO_ROWS)
         if (ticket := scope["state"].get("ticket")) is not None:
             ticket.close()  # or two nodes could each have all of a user's tickets, and wait for one of the other
-        await _unless_gone(self._ask(attempt, scope, body, send), body, lambda: node in member.node.neighbours)
+        await _unless_gone(self._ask(attempt, scope, body, send), body, lambda: node in member.neighbours)
         return attempt.delivery
 
-    async def _answer_here(self, member: Member, term: Term, scope: Scope, receive: Receive, send: Send) -> None:
+    async def _answer_here(self, member: MemberView, term: Term, scope: Scope, receive: Receive, send: Send) -> None:
         is_socket, is_begun = scope["type"] == "websocket", False
 
         async def noted(message: Message) -> None:
@@ -245,7 +244,7 @@ class Relay:
 
     # ---------------------------------------------------------------- requests
 
-    async def _at_leader(self, member: Member, scope: Scope, body: _Body, send: Send) -> None:
+    async def _at_leader(self, member: MemberView, scope: Scope, body: _Body, send: Send) -> None:
         """Asks until a leader answers. Raises NotLeader, CommitUnknown, and the errors of reading the body."""
         deadline, may_have_committed = None, False
         grace_s = TRANSFER_GRACE_S if scope["path"] == TRANSFER else GRACE_S
@@ -347,7 +346,7 @@ async def _unless_gone(
             task.cancel()
 
 
-def _holder(member: Member, scope: Scope) -> int | None:
+def _holder(member: MemberView, scope: Scope) -> int | None:
     """The node that has the result whose page is asked for."""
     match = PAGE.match(scope["path"])
     return int(match[1]) if match and int(match[1]) in member.identity.locations else None
@@ -382,19 +381,19 @@ class _Attempt:
     is_whole: bool = False  # the client has all of the answer
 
 
-async def _attempt(member: Member) -> _Attempt:
+async def _attempt(member: MemberView) -> _Attempt:
     """Waits for an election. Raises NotLeader if there is no leader."""
     while True:
-        term = member.node.raft.term
+        term = member.consensus_term
         url, after = member.leader_url, member.witness()
-        if url is not None and term == member.node.raft.term:
+        if url is not None and term == member.consensus_term:
             return _Attempt(url, term, after)
-        if url is None and (member.node.raft.leader or not member.expects_leader):
+        if url is None and (member.leader or not member.expects_leader):
             raise member.elsewhere()
         await asyncio.sleep(PAUSE_S)
 
 
-async def _is_idempotent(member: Member, attempt: _Attempt, scope: Scope) -> bool:
+async def _is_idempotent(member: MemberView, attempt: _Attempt, scope: Scope) -> bool:
     """Whether a request that was lost with its leader may be sent to the next one."""
     if IDEMPOTENT.fullmatch(scope["path"]):
         return True

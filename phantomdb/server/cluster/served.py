@@ -22,6 +22,7 @@ from phantomdb.core.types.registry import load_installed
 from phantomdb.protocol.errors import NodeRemoved
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.control.server import Open
     from phantomdb.core.options import Options
     from phantomdb.core.query.engine import Application
 
@@ -46,6 +47,7 @@ class ServedDatabase:
     """The subclass DatabaseHost opens `database` for the first time. `secrets` is the folder of the key files."""
 
     database: Database
+    _node_class = Database
 
     def __init__(self, directory: Path, options: Options, secrets: Path, app: Application | None = None) -> None:
         load_installed()  # now, so that pg_type lists them for the first client
@@ -54,12 +56,13 @@ class ServedDatabase:
         self._is_served = self._is_moving = False  # the condition guards these and `_stop`
         self._stop: Callable[[], object] | None = None
         self.moves = 0
+        self.work_of_workers: Callable[[], list[Open]] = list  # see Server.open_work()
         self.failure: BaseException | None = None  # the error that ends the server
         self._failed: Callable[[BaseException], object] | None = None
 
     def _open_as_node(self) -> None:
         with advice_for_damage():
-            self._take(Database(self.directory, replace(self.options, replicated=True, durability="commit")))
+            self._take(self._node_class(self.directory, replace(self.options, replicated=True, durability="commit")))
 
     def _take(self, database: Database) -> None:
         """Installs the App before any client, worker or other node can run a statement."""

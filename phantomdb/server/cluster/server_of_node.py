@@ -17,10 +17,22 @@ from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
 if TYPE_CHECKING:
     from phantomdb.cluster.control.server import Open, Side
     from phantomdb.cluster.identity import Identity
+    from phantomdb.core.database import Database
 
 RESERVE_SEGMENTS = 2  # log segments for which a node's disk should have room
 UNKNOWN = "not known there. If the cluster's keys were renewed without this folder, --join with a new one"
 log = logging.getLogger("phantomdb.server")
+
+
+def open_work(database: Database) -> list[Open]:
+    """Server.open_work() for the clients of this process."""
+    found = []
+    for backend in database.queries.shared(Backends).all():
+        if any(session.in_transaction for session in backend.sessions):
+            found.append((backend.number, backend.transaction_started_s))
+        elif (statement := backend.statement) is not None:
+            found.append((backend.number, statement.started_s))
+    return found
 
 
 class ServerOfNode:
@@ -65,13 +77,7 @@ class ServerOfNode:
             log.info("keys", extra={"facts": {"from_node": node}})
 
     def open_work(self) -> list[Open]:
-        found = []
-        for backend in self._served.database.queries.shared(Backends).all():
-            if any(session.in_transaction for session in backend.sessions):
-                found.append((backend.number, backend.transaction_started_s))
-            elif (statement := backend.statement) is not None:
-                found.append((backend.number, statement.started_s))
-        return found
+        return open_work(self._served.database) + self._served.work_of_workers()
 
     def fail(self, error: BaseException) -> None:
         if not self.is_closed:

@@ -11,7 +11,7 @@ from phantomdb.core.errors import PhantomError
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
-    from phantomdb.server.cluster.member import Member
+    from phantomdb.server.cluster.view import MemberView
 
 LOOK_S, SLOW_LOOK_S = 0.05, 0.25
 
@@ -25,7 +25,7 @@ class Succession:
         self._task: asyncio.Task[None] | None = None
 
     @asynccontextmanager
-    async def limit(self, member: Member, term: int, grace_s: float) -> AsyncIterator[None]:
+    async def limit(self, member: MemberView, term: int, grace_s: float) -> AsyncIterator[None]:
         """Raises TimeoutError in the block `grace_s` after a later term of consensus has begun, or after this node has
         stopped expecting a leader. The grace lets a leader that is alive give its own answer."""
         async with asyncio.timeout(None) as limit:
@@ -37,11 +37,11 @@ class Succession:
             finally:
                 self._limits.pop(limit, None)
 
-    async def _watch(self, member: Member) -> None:
+    async def _watch(self, member: MemberView) -> None:
         checked = None  # what all limits were last compared with
         while self._limits:
             await asyncio.sleep(LOOK_S)
-            current, is_led = member.node.raft.term, member.expects_leader
+            current, is_led = member.consensus_term, member.expects_leader
             if is_led and checked == current:
                 continue
             checked = current
@@ -63,7 +63,7 @@ class Subscribers:
         self._task: asyncio.Task[None] | None = None
 
     @asynccontextmanager
-    async def limit(self, member: Member, term: Term, is_endless: Callable[[], bool]) -> AsyncIterator[None]:
+    async def limit(self, member: MemberView, term: Term, is_endless: Callable[[], bool]) -> AsyncIterator[None]:
         """Raises TimeoutError in the block only while `is_endless()`; other requests end by themselves."""
         async with asyncio.timeout(None) as limit:
             self._limits[limit] = term, is_endless
@@ -74,7 +74,7 @@ class Subscribers:
             finally:
                 self._limits.pop(limit, None)
 
-    async def _watch(self, member: Member) -> None:
+    async def _watch(self, member: MemberView) -> None:
         while self._limits:
             await asyncio.sleep(SLOW_LOOK_S)
             is_fit = False
@@ -90,7 +90,7 @@ class Subscribers:
         await _cancel(self._task)
 
 
-async def term_of(member: Member) -> Term:
+async def term_of(member: MemberView) -> Term:
     """Waits for an election. Raises NotLeader."""
     term: Term | None = member.term
     while term is None or term.is_over:

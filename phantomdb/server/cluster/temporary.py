@@ -21,22 +21,21 @@ from phantomdb.core.tables.temporary import TemporaryObjects, left_marks, remove
 from phantomdb.core.tables.work import run_step
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.raft import Raft
+    from phantomdb.core.database import Database
     from phantomdb.core.storage.term import Term
-    from phantomdb.server.cluster.served import ServedDatabase
+    from phantomdb.server.cluster.view import MemberView
 
 GRACE_S = 300.0
 LOST = "this session's temporary tables were lost with a leader of the cluster; connect again"
 
 
 class TemporaryTables:
-    """A thread calls turn(), `pause_s` after the previous one. `enter_term` gives the store a term, or raises
-    NotLeader."""
+    """A thread calls turn(), `pause_s` after the previous one. Each process of a node has one for its sessions."""
 
     pause_s = 5.0
 
-    def __init__(self, served: ServedDatabase, root: Raft, enter_term: Callable[[], object]) -> None:
-        self._served, self._root, self._enter_term = served, root, enter_term
+    def __init__(self, database: Callable[[], Database], member: MemberView) -> None:
+        self._database, self._member = database, member
         self._term: Term | None = None  # the last one in which this node has led
         self._marks: dict[int, bytes] = {}  # as they were when that term began
         self._due_at = 0.0
@@ -44,7 +43,7 @@ class TemporaryTables:
     @property
     def outlive_terms(self) -> bool:
         """False while a node of 0.3.0 may be elected, which removes all temporary tables at once."""
-        return self._root.members.format >= FORMAT_OF_CLAIMS
+        return self._member.members.format >= FORMAT_OF_CLAIMS
 
     def require(self, objects: TemporaryObjects) -> None:
         """Called by a session outside a transaction, before it goes on in a new term. Raises NotLeader if it cannot."""
@@ -52,16 +51,16 @@ class TemporaryTables:
             raise NotLeader(LOST)
 
     def turn(self) -> None:
-        database = self._served.database
+        database = self._database()
         if not needs_upkeep(database.store.engine):
             return
         for backend in database.queries.shared(Backends).all() if self.outlive_terms else ():
             for session in backend.sessions if backend.is_connected else ():
                 if session.temporary.unclaimed():
-                    self._enter_term()
+                    self._member.require()
                     self._claim(session.temporary)
         term, tables = database.store.term, database.queries.tables
-        if not term.leads or database.timestamp < term.first_ts:
+        if not term.leads or database.store.is_attached or database.timestamp < term.first_ts:
             return
         if term is not self._term:
             self._term, self._marks, self._due_at = term, {}, time.monotonic() + GRACE_S
@@ -73,7 +72,7 @@ class TemporaryTables:
 
     def _claim(self, objects: TemporaryObjects) -> bool:
         """Returns whether all marks are there, and safe for the present term."""
-        tables = self._served.database.queries.tables
+        tables = self._database().queries.tables
         term = tables.store.term
         ids = objects.unclaimed()
         if not run_step(tables, lambda transaction: renew_marks(tables.rows(transaction), ids), "snapshot"):

@@ -67,7 +67,6 @@ from phantomdb.server.node.receipts import Receipts, require_identity
 from phantomdb.server.node.session_calls import SessionCalls
 from phantomdb.server.node.sessions import Holder
 from phantomdb.server.node.streams import Stream, opened
-from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
@@ -404,7 +403,7 @@ class Calls(SessionCalls):
             about["nodes"] = member.clients()
             if self._version > 1:
                 about["address"] = member.identity.locations[member.replica].client
-                about["leader"] = getattr(member.identity.locations.get(member.node.raft.leader), "client", None)
+                about["leader"] = getattr(member.identity.locations.get(member.leader), "client", None)
             if member.is_sharded:
                 about["is_spread"] = True
             about["can_lend"] = about["routes_by_policies"] = True
@@ -465,8 +464,6 @@ class Calls(SessionCalls):
         """Answers a question of a node, which knows the cluster's name, or of an administrator. It needs no hello, and
         any node answers."""
         host = self._server.host
-        if self.database.store.is_attached:
-            raise InvalidArgument(NO_CLUSTER_WITH_WORKERS)
         if host is None:
             raise InvalidArgument("this server only serves programs on its own machine")
         if not host.is_node(what, arguments):

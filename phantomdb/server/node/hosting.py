@@ -73,7 +73,7 @@ class NodeHost:
         self.is_shadow = False  # its client is at another node
         member = None if server.host is None else server.host.member
         # It is in there while a request runs in its term. One that still waits to be let in can run in the next.
-        self._working: set[object] = set() if member is None else member.handover.working
+        self._working: set[object] = set() if member is None else member.working
         self._forget_term: Callable[[], object] = lambda: None
 
     # ---------------------------------------------------------------- the login

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core.database import Database
     from phantomdb.core.frontends.interfaces import WireFrontend
-    from phantomdb.server.cluster.database_host import DatabaseHost
+    from phantomdb.server.cluster.view import Host
     from phantomdb.server.keys import KeyRing
     from phantomdb.server.node.shadows.links import Link, Links
 
@@ -76,7 +76,7 @@ class NodeServer(ServerState, Rounds):
         listeners: Sequence[socket.socket],
         keys: KeyRing | None = None,
         secret: bytes | None = None,
-        host: DatabaseHost | None = None,
+        host: Host | None = None,
         tls: ssl.SSLContext | None = None,
         *,
         admission: Admission | None = None,
@@ -94,7 +94,7 @@ class NodeServer(ServerState, Rounds):
         self._thread: threading.Thread | None = None
         self._is_closing = False
         # Consensus needs the interpreter all the time, and on a single processor the client could not run meanwhile.
-        switch_interval.has_consensus = database.store.replica is not None
+        switch_interval.has_consensus = database.store.replica is not None and not database.store.is_attached
         is_eager = database.store.replica is None and processor_count() > database.store.process_count
         self._eager_poll = EagerPoll(self._poller, self._is_idle) if is_eager else None
         self._switch_interval = switch_interval

@@ -17,14 +17,14 @@ from phantomdb.core.errors import InvalidArgument, NotLeader
 if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
     from phantomdb.protocol.calls import Greeting
-    from phantomdb.server.cluster.database_host import DatabaseHost
+    from phantomdb.server.cluster.view import Host
 
 
 class Placement:
     """Decides whether this node may serve one connection. `ended` is called when the connection's term is over, unless
     that was a follower's and `stays` says that the session goes on here in the next."""
 
-    def __init__(self, host: DatabaseHost | None, ended: Callable[[], object], stays: Callable[[Term], bool]) -> None:
+    def __init__(self, host: Host | None, ended: Callable[[], object], stays: Callable[[Term], bool]) -> None:
         self._host, self._ended, self._stays = host, ended, stays
         self._reads_anywhere, self._max_staleness_s = False, 0.0
         self._unreachable: list[str] | None = None

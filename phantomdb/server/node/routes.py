@@ -10,13 +10,14 @@ from phantomdb.core.catalog.objects import FLEXIBLE_KEY
 from phantomdb.core.catalog.sharding import shard_names
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
+from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT
 from phantomdb.core.values import Kind
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.frontend import SqlSession
     from phantomdb.frontends.sql.parameters import Parameters
-    from phantomdb.server.cluster.member import Member
+    from phantomdb.server.cluster.view import MemberView
 
 Route = list[tuple[int | str, int]]  # for each hashed column: the index or name of its parameter, and its Kind
 
@@ -78,8 +79,7 @@ def of_collection(session: Session, name: str, *, has_fields: bool) -> Route | N
     return [(name, int(Kind.ANY)) for name in names] if has_fields and "." not in "".join(names) else None
 
 
-def leaders(member: Member) -> list[str | None]:
+def leaders(member: MemberView) -> list[str | None]:
     """Returns for each hash slot the address of its group's leader, as far as this node knows."""
-    owners, locations = member.groups.map.owners, member.identity.locations
-    addresses = {group: getattr(locations.get(member.groups.leader(group)), "client", None) for group in set(owners)}
-    return [addresses[group] for group in owners]
+    locations = member.identity.locations
+    return [getattr(locations.get(member.leader_of(slot)), "client", None) for slot in range(HASH_SLOT_COUNT)]

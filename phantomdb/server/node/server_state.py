@@ -9,7 +9,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, cast, runtime_checkable
 
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.support.events import READABLE, WRITABLE, new_poller
@@ -22,7 +22,8 @@ from phantomdb.server.node.workers import Workers
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.server.admission.admission import Admission
-    from phantomdb.server.cluster.database_host import DatabaseHost
+    from phantomdb.server.cluster.member import Member
+    from phantomdb.server.cluster.view import Host
     from phantomdb.server.node.across_nodes import AcrossNodes
 
 STRANGER_S = 10.0  # the time to say hello
@@ -45,7 +46,7 @@ class ServerState:
         database: Database,
         admission: Admission,
         secret: bytes | None,
-        host: DatabaseHost | None,
+        host: Host | None,
         *,
         has_fast_path: bool,
     ) -> None:
@@ -55,13 +56,14 @@ class ServerState:
         database.store.key_names = admission.keys.names
         self.pool = Workers("phantomdb-call")
         self.submit = self.pool.submit
-        self.changes: Changes = Changes(database.store.engine, database.store.replica if has_fast_path else None)
+        has_replica = has_fast_path and not database.store.is_attached  # a worker's commits wait for it in threads
+        self.changes: Changes = Changes(database.store.engine, database.store.replica if has_replica else None)
         member = None if host is None else host.member
         self.across_nodes: AcrossNodes | None = None
-        if member is not None and has_fast_path:
+        if member is not None and has_replica:
             from phantomdb.server.node import across_nodes  # it loads the cluster's modules
 
-            self.across_nodes = across_nodes.AcrossNodes(member)
+            self.across_nodes = across_nodes.AcrossNodes(cast("Member", member))
         self.brief_waits: BriefWaits = BriefWaits(self.soon)
         self.holders = Holders()
         self.attached: set[socket.socket] = set()  # the connections of programs that are workers

@@ -43,7 +43,7 @@ async def ready(call: Call[None]) -> Response:
     if call.service.is_closing or call.service.database.store.is_closed:
         raise DatabaseClosed
     await health(call)
-    member = None if call.service.host is None else call.service.host.member
+    member = call.service.own_member
     fault = None if member is None else member.health.fault
     reason = None if fault is None else REASONS[fault]  # without the names of files, since anybody may ask
     if member is not None and (unready := member.health.sends_clients_away):

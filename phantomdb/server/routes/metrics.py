@@ -123,7 +123,7 @@ async def get(call: Call[None]) -> Response:
     def scrape() -> bytes:
         now = CollectorRegistry()
         now.register(_ServerMetrics(service))
-        if service.host is not None and (member := service.host.member) is not None:
+        if (member := service.own_member) is not None:
             from phantomdb.server.cluster.metrics import ClusterMetrics
 
             now.register(ClusterMetrics(member))

@@ -46,8 +46,8 @@ class Pages:
             self._bytes_max = min(self._bytes_max, memory_bytes // PAGES_IN_BUDGET)
         self._limit = min(max(limit or options.page_rows_max, 1), options.page_rows_max)
         member = None if call.service.host is None else call.service.host.member
-        prefix = call.service.token_prefix if member is None else f"{member.replica}."  # see relay.py
-        self._token = prefix + secrets.token_urlsafe(16)
+        node = "" if member is None else f"{member.replica}."  # see relay.py
+        self._token = node + call.service.token_prefix + secrets.token_urlsafe(16)
         self._address = f"{call.request.scope.get('root_path', '')}/pages/{self._token}"
         self._flow: Flow[bytes] = Flow(call.service, call.request, lambda session, give: work(session, self, give))
         self._number, self._text = 0, b""

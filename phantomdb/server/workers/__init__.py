@@ -5,6 +5,7 @@
     dispatcher.py  accepts, and passes each socket on      passed.py      the sockets arrive as at a listener
 
     forwarding.py  an HTTP request goes to the process that has its transaction or result
+    node.py        the server's cluster, as a worker sees it
     allowances.py  the limits of each user, counted in the owner
     metrics.py     those of all processes, summed
 

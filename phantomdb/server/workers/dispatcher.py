@@ -22,6 +22,7 @@ from phantomdb.core.support.events import READABLE, Waker, new_poller
 from phantomdb.protocol.frames import is_greeting
 from phantomdb.server.node.loop import HOSTED, REST_S, STRANGERS_MAX
 from phantomdb.server.node.server_state import STRANGER_S
+from phantomdb.server.node.shadows.frames import MAGIC, MONGO_MAGIC
 from phantomdb.server.workers.settings import NODE
 
 PEEKED_BYTES = 4096  # more than a driver's hello has
@@ -126,7 +127,13 @@ class Dispatcher:
         with connection, suppress(OSError):
             if not (first := connection.recv(PEEKED_BYTES, socket.MSG_PEEK)):
                 return
-            if is_greeting(first) or LOAD_BALANCED in first or any(hosted.recognizes(first) for hosted in self._hosted):
+            is_link = first.startswith((MAGIC, MONGO_MAGIC))
+            if (
+                is_link
+                or is_greeting(first)
+                or LOAD_BALANCED in first
+                or any(hosted.recognizes(first) for hosted in self._hosted)
+            ):
                 self._pass_on(NODE, connection)
             elif not ((known := self._by_address.get(address)) and known.take(NODE, connection)) and (
                 receiver := self._pass_on(NODE, connection)

@@ -1,7 +1,10 @@
 """An HTTP request that needs the state of another process is answered there.
 
     the token of a transaction or a page begins with "7."   -->  worker 7
-    /metrics, /backup, /backups, /cluster                   -->  the owner
+    /ready, /metrics, /backup, /backups, /cluster           -->  the owner
+
+In a cluster a page's token has its node's number before that. The workers of all nodes have different numbers, so a
+token of another node's worker stays here, for cluster/relay.py.
 
 An ASGI middleware. It stands before all others, so the request is authenticated, counted and logged once, where it is
 answered. The messages of ASGI travel over a Unix socket in the database's folder, which only its user can reach.
@@ -31,9 +34,9 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 OWNER = 0  # beside the numbers of workers
-OF_OWNER = "/metrics", "/backup", "/cluster"
-_IN_PATH = re.compile(r"(?:/databases/.+?)?/(?:pages|transactions)/(\d{1,9})\.")
-_IN_HEADER = re.compile(rb"(\d{1,9})\.")
+OF_OWNER = "/ready", "/metrics", "/backup", "/cluster"
+_IN_PATH = re.compile(r"(?:/databases/.+?)?/(?:pages|transactions)/(?:\d{1,9}\.)?(\d{1,15})\.")
+_IN_HEADER = re.compile(rb"(\d{1,15})\.")
 _HEADER = HEADER.encode()
 _OF_SCOPE = "http_version", "method", "scheme", "path", "raw_path", "query_string", "root_path", "client", "server"
 _SIZE_BYTES = 8

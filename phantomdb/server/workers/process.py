@@ -36,6 +36,7 @@ from phantomdb.server.warming import start_duckdb, warm_up
 from phantomdb.server.workers.allowances import SharedAllowances
 from phantomdb.server.workers.forwarding import Forwarding
 from phantomdb.server.workers.metrics import METRICS, samples_of
+from phantomdb.server.workers.node import WorkerHost
 from phantomdb.server.workers.passed import PassedConnections
 from phantomdb.server.workers.settings import CANCEL, HTTP, NODE, READY, Settings
 
@@ -76,6 +77,7 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
         store, link = database.attached_store, database.attached_store.link
         # Its clients learn of the loss as of any server's: by the end of their connections.
         link.on_end.append(lambda: store.is_closed or os._exit(1))
+        host = WorkerHost(database, Path(settings.secrets), certificate)
         admission = Admission.of_folder(database.path, options, requires_key=settings.requires_key)
         stack.callback(admission.close)
         _share_cancellations(database)
@@ -83,10 +85,10 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
             start_duckdb(database)
         http = ports.pop(HTTP)
         if NODE in ports:
-            node = NodeServer(database, [ports.pop(NODE)], None, settings.secret, None, tls, admission=admission)
+            node = NodeServer(database, [ports.pop(NODE)], None, settings.secret, host, tls, admission=admission)
             node.start()
             stack.callback(node.close)
-        app = application(database, None, ports, tls, None, admission)
+        app = application(database, None, ports, tls, host, admission)
         service = app.state.service
         service.allowances, service.token_prefix = SharedAllowances(options, link), f"{store.worker_number}."
         link.handlers.serve(METRICS, lambda _: samples_of(service))

@@ -23,6 +23,7 @@ class Settings(Struct):
     certificate: str | None
     certificate_key: str | None
     secret: bytes
+    secrets: str  # the folder of the key files
     started: datetime
     count: int  # of workers
     owner: int

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 from msgspec import structs
 
 from phantomdb.attached import messages
+from phantomdb.attached.owner import Owner, owner_of
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support import clock
 from phantomdb.server.ending import GRACE_S
@@ -25,17 +26,19 @@ from phantomdb.server.workers.allowances import Ledger
 from phantomdb.server.workers.dispatcher import Dispatcher, Receiver
 from phantomdb.server.workers.forwarding import OWNER, Forwarding
 from phantomdb.server.workers.metrics import AllMetrics
+from phantomdb.server.workers.node import ServedNode
 from phantomdb.server.workers.settings import CANCEL, READY, Settings
 
 if TYPE_CHECKING:
     from starlette.applications import Starlette
 
-    from phantomdb.attached.owner import Owner
     from phantomdb.attached.session import WorkerSession
+    from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.options import ServerOptions
 
 RESTART_S, RESTART_MAX_S = 0.1, 10.0  # the pause before a new worker doubles while they end before they are ready
 QUIET_S = 4 * messages.REPORT_S  # without a report, after which a worker gets no connections while others take them
+NUMBERS_PER_NODE = 1_000_000  # of workers. Tokens and temporary tables name them, in all the cluster
 # It finds the modules where the owner does.
 _PROGRAM = "import sys; sys.path[:] = sys.argv[1:]; from phantomdb.server.workers.process import main; main()"
 log = logging.getLogger("phantomdb.server")
@@ -45,7 +48,7 @@ class _Worker:
     """One process. It is killed when its session ends, and its session ends when it does."""
 
     def __init__(self, owner: Owner, settings: Settings, prepare: Callable[[WorkerSession], None]) -> None:
-        self.is_ready = self.is_ending = False
+        self.is_ending = False
         self._mutex = threading.Lock()  # guards the closing of the ports
         with ExitStack() as theirs, ExitStack() as ours:
             pairs = {port: messages.blocking_pair() for port in (None, *settings.ports)}
@@ -105,7 +108,7 @@ class Supervisor:
 
     def __init__(
         self,
-        owner: Owner,
+        host: DatabaseHost,
         count: int,
         listeners: Mapping[str, socket.socket],
         options: ServerOptions,
@@ -117,6 +120,8 @@ class Supervisor:
         keys_file: Path,
         app: tuple[str, str] | None = None,
     ) -> None:
+        owner = owner_of(host.database, 1 if host.member is None else host.member.replica * NUMBERS_PER_NODE + 1)
+        self._host, self._node = host, ServedNode(host, owner)
         self._keys_file, self._has_had_keys = keys_file, False
         self._owner, self._grace_s = owner, options.shutdown_timeout_s + GRACE_S / 2
         self._settings = Settings(
@@ -125,6 +130,7 @@ class Supervisor:
             None if certificate is None else str(certificate),
             None if certificate_key is None else str(certificate_key),
             secret,
+            str(host.secrets),
             clock.started(),
             count,
             -1,
@@ -162,12 +168,14 @@ class Supervisor:
 
         return Forwarding(app, self._owner.directory, OWNER, dispatch)
 
-    def leave(self, _deadline: float) -> None:
-        """Called before a planned stop, while the owner still answers the workers."""
+    def leave(self, deadline: float) -> None:
+        """Called before a planned stop, while the owner still answers the workers. They serve on until a node has
+        handed over."""
+        self._host.leave(deadline)
         self.close()
 
     def _ready(self) -> list[_Worker]:
-        return [worker for worker in self._workers if worker.is_ready and not worker.session.is_detached]
+        return [worker for worker in self._workers if worker.session.is_ready and not worker.session.is_detached]
 
     def _look_for_keys(self) -> None:
         """Called for each connection and each new worker, so that one knows what its predecessors have seen."""
@@ -211,18 +219,19 @@ class Supervisor:
             self._workers = [other for other in self._workers if other is not worker]
             if not self._is_closing:
                 log.warning("worker", extra={"facts": {"pid": worker.process.pid, "is": "lost", "status": status}})
-        return worker.is_ready
+        return worker.session.is_ready
 
     def _prepare(self, session: WorkerSession) -> None:
         session.handlers.serve(CANCEL, self._cancel)
         self._ledger.serve(session)
+        self._node.serve(session)
 
     def _cancel(self, key: bytes) -> bool:
         return any(self._owner.poll_all(CANCEL, key, among=[worker.session for worker in self._ready()]).values())
 
     def _note_ready(self, worker: _Worker) -> None:
         with self._changed:
-            worker.is_ready = True
+            worker.session.is_ready = True
             self._metrics.add(worker.session)
             self._changed.notify_all()
         log.info("worker", extra={"facts": {"pid": worker.process.pid, "is": "ready"}})
@@ -236,7 +245,7 @@ class Supervisor:
             self._changed.notify_all()
         for worker in self._workers:
             worker.is_ending = True  # it has its last lines to log
-            (worker.process.terminate if worker.is_ready else worker.process.kill)()
+            (worker.process.terminate if worker.session.is_ready else worker.process.kill)()
         deadline = time.monotonic() + self._grace_s
         for thread in self._threads:
             if thread.is_alive():

@@ -17,6 +17,11 @@ from tests.support.server.served import Client, serving
 SHORT_STALL = "from phantomdb.attached import messages; messages.STALL_S = 3.0"
 
 
+def children_of(process: int) -> set[int]:
+    listed = subprocess.check_output(["ps", "-A", "-o", "pid=,ppid="], text=True)
+    return {int(pid) for pid, parent in map(str.split, listed.splitlines()) if int(parent) == process}
+
+
 class Served:
     """A server with workers. They get the connections to a port in turn."""
 
@@ -28,8 +33,7 @@ class Served:
 
     def workers(self) -> set[int]:
         """The ids of its workers' processes."""
-        listed = subprocess.check_output(["ps", "-A", "-o", "pid=,ppid="], text=True)
-        return {int(pid) for pid, parent in map(str.split, listed.splitlines()) if int(parent) == self.process.pid}
+        return children_of(self.process.pid)
 
     def postgres(self) -> psycopg.Connection:
         return psycopg.connect(f"host=127.0.0.1 port={self.port} user=admin dbname=main", autocommit=True)

@@ -20,7 +20,8 @@ cdef class Replica:
     cdef list marks                  # (index, index of the entry before, bytes), ascending
     cdef list readers
     cdef uint64_t removed_bytes      # by all cuts
-    cdef uint64_t lease_until_ns     # atomic
+    cdef uint64_t *lease_until_ns    # atomic; the next field, or memory that other processes read
+    cdef uint64_t own_lease_until_ns
     cdef readonly uint64_t lease_uses        # calls of strict_ts()
     cdef uint64_t term_count         # how often it has begun to lead
     cdef uint64_t grace_until_ns     # of the commits that waited when it last stopped leading

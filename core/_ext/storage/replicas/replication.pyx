@@ -78,6 +78,9 @@ cdef class _Reader:
 cdef class Replica:
     """The engine's side of consensus. Once it exists, commits are refused until lead(), and wait for commit()."""
 
+    def __cinit__(self):
+        self.lease_until_ns = &self.own_lease_until_ns
+
     def __init__(self, Engine engine not None, uint64_t start, uint64_t committed, uint64_t timeout_ms):
         if self.engine is not None or engine.quorum != NULL:
             raise TypeError("an engine has one Replica")
@@ -177,7 +180,7 @@ cdef class Replica:
         """Refuses commits from now on. Open transactions are lost, and their intents end. Commits that already wait
         have a moment to learn their outcome; see expire()."""
         cdef Engine engine = self.engine
-        store_u64(&self.lease_until_ns, 0)
+        store_u64(self.lease_until_ns, 0)
         with nogil:
             mutex_lock(&engine.commit_mutex)
             if engine.quorum.leads:
@@ -481,7 +484,7 @@ cdef class Replica:
     def lease(self, double until_s):
         """Sets the lease: until then, by time.monotonic(), no other node leads and this node has all committed
         entries."""
-        store_u64(&self.lease_until_ns, <uint64_t> (max(until_s, 0.0) * 1e9))
+        store_u64(self.lease_until_ns, <uint64_t> (max(until_s, 0.0) * 1e9))
 
     def strict_ts(self):
         """The newest committed timestamp at some moment during this call, so that a local read at it is up to date. 0:
@@ -493,7 +496,7 @@ cdef class Replica:
         self.lease_uses += 1
         # Read the timestamp before the clock: the thread may be suspended for long in between.
         full_fence()
-        return ts if monotonic_ns() < load_u64(&self.lease_until_ns) else 0
+        return ts if monotonic_ns() < load_u64(self.lease_until_ns) else 0
 
     def wait(self, uint64_t index, uint64_t timeout_ms):
         """Waits until all entries up to this one are visible here; False on timeout."""

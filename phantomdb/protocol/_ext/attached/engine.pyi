@@ -32,6 +32,15 @@ class AttachedEngine(Engine):
     def read_counters(self) -> dict[str, int]:
         """The statistics of this process's cache and reads, by the names that EngineControl gives them."""
 
+    def enter_term(self, term: int) -> None:
+        """Makes it behave as its owner's replica does in this term, which is 0 unless that leads."""
+
+    def strict_ts(self) -> int:
+        """As Replica.strict_ts(). It is 0 unless the owner's lease is of the term that this engine has entered."""
+
+    def now(self) -> int:
+        """The owner's replica is complete up to this timestamp."""
+
     def holder(self, key: bytes, other_than: int = 0) -> int: ...
     def lock_key(self, core: TransactionCore, number: int, key: bytes, row_mode: int) -> int:
         """As row_locks.lock_key()."""

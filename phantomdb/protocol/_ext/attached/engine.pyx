@@ -27,10 +27,11 @@ from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, Engine, Valid
 from phantomdb.core._ext.storage.guard cimport guard_defer, guard_poll
 from phantomdb.core._ext.storage.interpreter cimport PyGILState_GetThisThreadState, PyThreadState_GetUnchecked
 from phantomdb.core._ext.storage.owned_bytes cimport OwnedBytes
-from phantomdb.core._ext.storage.platform cimport (add_u32, full_fence, load_u32, load_u64, mutex_destroy, mutex_init,
-                                                   mutex_lock, mutex_t, mutex_trylock, mutex_unlock, store_ptr,
-                                                   store_u32, store_u64, sub_u32)
-from phantomdb.core._ext.storage.sharding cimport RAISED
+from phantomdb.core._ext.storage.platform cimport (add_u32, full_fence, load_u32, load_u64, monotonic_ns,
+                                                   mutex_destroy, mutex_init, mutex_lock, mutex_t, mutex_trylock,
+                                                   mutex_unlock, store_ptr, store_u32, store_u64, sub_u32)
+from phantomdb.core._ext.storage.replicas.quorum cimport quorum_new
+from phantomdb.core._ext.storage.sharding cimport RAISED, Sharding, note_rule
 from phantomdb.core._ext.storage.sstable.format cimport Buffer, buffer_append, buffer_free
 from phantomdb.core._ext.storage.status cimport (BUSY, CLOSED, COMMIT_UNKNOWN, CONFLICT, NO_MEMORY, NO_OFFSET,
                                                  error_detail, fail, fail_errno, raise_status)
@@ -67,7 +68,7 @@ cdef Request request_of(uint32_t kind, const Intents *own, const Validation *val
         request.handle, request.number = <uint64_t> own, own.number
         request.flags = (LOCKS_READS if own.locks_reads else 0) | (ONLY_LOCKS if own.only_locks else 0)
     if validation != NULL:
-        request.argument = validation.since
+        request.argument, request.term = validation.since, validation.term
         request.flags |= VALIDATES | (WRITTEN_KEYS if validation.written_keys else 0)
     return request
 
@@ -104,6 +105,7 @@ cdef class AttachedEngine(Engine):
     cdef mutex_t view_mutex
     cdef Channel *view_channel
     cdef BorrowedView *views         # the newest first
+    cdef uint64_t rule_changes       # those of the owner that it has
 
     def __cinit__(self):
         mutex_init(&self.view_mutex)
@@ -206,10 +208,24 @@ cdef class AttachedEngine(Engine):
         borrowed.serial, borrowed.next, self.views = channel.answer.value, self.views, borrowed
         store_u64(&self.gc_floor_ts, head.gc_floor_ts)      # before the view, whose compactions it covers
         store_ptr(<void **> &self.view, view_retain(borrowed.view))
+        self.copy_rules(&head.sharding)
         store_u64(&self.view_number, head.view_number)
         guard_defer(self.guard, release_view, old, 1 << 16)
         self.drop_unread_views()
         return 0
+
+    cdef void copy_rules(self, const Sharding *owners) noexcept nogil:
+        """Notes the ids that may have a rule, as the owner's engine has while it applied their rows."""
+        cdef Sharding *own = <Sharding *> self.sharding
+        cdef size_t i
+        if owners.rule_changes == self.rule_changes:
+            return
+        mutex_lock(&self.snapshot_mutex)
+        for i in range(sizeof(own.ruled)):
+            own.ruled[i] |= owners.ruled[i]
+        note_rule(own, "", 0, owners.rules_ts)
+        self.rule_changes, self.has_rules = owners.rule_changes, True
+        mutex_unlock(&self.snapshot_mutex)
 
     cdef void drop_unread_views(self) noexcept nogil:
         cdef BorrowedView **link = &self.views
@@ -256,6 +272,9 @@ cdef class AttachedEngine(Engine):
     cdef int open_snapshot(self, uint64_t at_ts, uint64_t *ts) noexcept nogil:
         cdef int status = self.check_usable() or Engine.open_snapshot(self, at_ts, ts)
         if status == 0 and ts[0] < load_u64(&self.kept_ts) and at_ts and (status := self.keep_snapshot(ts[0])) < 0:
+            self.close_snapshot(ts[0])
+        # The router's timestamp may be newer than the view, and so have rules that this engine lacks.
+        if status == 0 and ts[0] > load_u64(&self.visible_ts) and (status := self.check_usable()) < 0:
             self.close_snapshot(ts[0])
         return status
 
@@ -315,6 +334,29 @@ cdef class AttachedEngine(Engine):
                 "block_reads": self.tables.block_reads, "block_read_bytes": self.tables.block_read_bytes,
                 "fingerprint_misses": self.tables.fingerprint_misses, "open_tables": self.tables.open_count}
 
+    # ---------------------------------------------------------------- at a node of a cluster
+
+    def enter_term(self, uint64_t term):
+        """Makes it behave as its owner's replica does in this term, which is 0 unless that leads."""
+        if self.quorum == NULL:
+            self.quorum = quorum_new(0)
+            if self.quorum == NULL:
+                raise MemoryError()
+        self.quorum.leads = term != 0
+        store_u64(&self.quorum.term, term)
+
+    def strict_ts(self):
+        """As Replica.strict_ts(). It is 0 unless the owner's lease is of the term that this engine has entered."""
+        cdef uint64_t ts = load_u64(&self.page.visible_ts)
+        full_fence()
+        cdef bint has_lease = monotonic_ns() < load_u64(&self.page.lease_until_ns)
+        has_lease = has_lease and self.quorum != NULL and load_u64(&self.page.term) == load_u64(&self.quorum.term)
+        return ts if has_lease else 0
+
+    def now(self):
+        """The owner's replica is complete up to this timestamp."""
+        return load_u64(&self.page.now_ts)
+
     # ---------------------------------------------------------------- what the owner runs
 
     cdef int ask(self, Request *request, Intents *own, const ReadSet *reads, const char *data, size_t size,
@@ -349,6 +391,8 @@ cdef class AttachedEngine(Engine):
         cdef Request request = request_of(COMMIT, own, validation)
         cdef Answer answer
         if not may_wait and holds_gil():                    # it comes again without, and then one request does all
+            return BUSY
+        if not may_wait and self.quorum != NULL:            # each commit has an outcome of its own there
             return BUSY
         request.flags |= MAY_WAIT if may_wait else 0
         add_u32(&self.finishing, 1)
@@ -410,6 +454,8 @@ cdef class AttachedEngine(Engine):
         cdef Request request = request_of(HOLDER, NULL, NULL)
         cdef Answer answer
         request.number = other_than
+        if self.has_router and (found := self.routing.holder(key, other_than)) is not None:
+            return found
         cdef int status = self.ask_about_key(&request, NULL, key, &answer)
         return raise_status(status) if status < 0 else answer.value
 

@@ -47,6 +47,7 @@ cdef struct Request:
     uint64_t handle                  # by which the worker names the transaction's intents; 0: it has none
     uint64_t number                  # of the transaction
     uint64_t argument                # the snapshot; of LOCK_KEY, the mode
+    uint64_t term                    # of the Validation
     uint64_t joined_flags            # of the ReadSet
     uint64_t reads_size
     uint64_t data_size

@@ -24,8 +24,12 @@ cdef struct Page:
     uint64_t visible_ts
     uint64_t applied_ts              # of the newest commit in the memtables, which may still wait for the disk. Whoever
                                      # has locked a row must find out about such a commit, too
-    uint64_t view_number             # grows with each view, each range delete, and each worker that is detached
+    uint64_t view_number             # grows with each view, range delete and rule, and each worker that is detached
     uint64_t gaps_number             # odd while the gaps are being written
+    # atomic, and only of a node of a cluster
+    uint64_t now_ts                  # its replica of the root is complete up to here: Router.now()
+    uint64_t lease_until_ns          # of the root's leader
+    uint64_t term                    # Quorum.term at the last commit, which precedes the first lease of a term
     # valid if gaps_number was even and the same before and after they were read
     uint64_t gap_count
     SharedGap gaps[MAX_GAPS]

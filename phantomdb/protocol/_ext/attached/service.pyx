@@ -75,7 +75,8 @@ cdef int check_writes(SharingEngine engine, const char *p, size_t size, bint is_
         p = operation_get(p, end, &write)
         if (p == NULL or write.kind == KIND_POINTER or not is_key_size(write.key_size)
                 or write.value_size > MAX_VALUE_BYTES or (write.kind == KIND_DELETE and write.value_size)
-                or write.key[0] == <char> RULES_PREFIX or write.key[0] == <char> LATE_PREFIX):
+                or (write.key[0] == <char> RULES_PREFIX and engine.quorum == NULL)
+                or write.key[0] == <char> LATE_PREFIX):
             return malformed()
         if write.kind == KIND_RANGE_DELETE:
             if write.hash_prefix or not is_key_size(write.value_size):
@@ -288,7 +289,7 @@ cdef class Attachment:
                               request.joined_flags)
         if status < 0:
             return status
-        validation = Validation(request.argument, channel.reads, (request.flags & WRITTEN_KEYS) != 0, own, 0)
+        validation = Validation(request.argument, channel.reads, (request.flags & WRITTEN_KEYS) != 0, own, request.term)
         if request.kind == COMMIT:
             return self.commit(channel, &validation if request.flags & VALIDATES else NULL, has_large)
         if request.kind == VALIDATE_AND_LOCK:
@@ -307,7 +308,7 @@ cdef class Attachment:
         cdef uint64_t ts = 0, end_lsn = 0
         cdef uint32_t turn = 0
         cdef int status = 0
-        if size == 0:
+        if size == 0 or (self.engine.quorum != NULL and not may_wait):
             return malformed()
         if has_large:
             if not may_wait:

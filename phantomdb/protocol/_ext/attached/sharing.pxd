@@ -5,6 +5,7 @@ from .page cimport Page
 from phantomdb.core._ext.storage.engine cimport Engine
 from phantomdb.core._ext.storage.memtable.memtable cimport Memtable
 from phantomdb.core._ext.storage.platform cimport mutex_t
+from phantomdb.core._ext.storage.tree.view cimport View
 
 cdef struct SharedMemtable:
     Memtable *memtable               # of the current view, which has the reference
@@ -19,6 +20,8 @@ cdef class SharingEngine(Engine):
     cdef mutex_t sharing_mutex
     cdef SharedMemtable *shared
     cdef uint64_t last_serial
+    cdef int share_memtable(self, Memtable *memtable) noexcept nogil
+    cdef int share_memtables(self, const View *view, const View *known) noexcept nogil
     cdef void publish_gaps(self) noexcept nogil
     cdef void adopt_visible(self) noexcept nogil
 

@@ -20,11 +20,12 @@ from phantomdb.core._ext.storage.log.writer cimport log_current_segment, log_wai
 from phantomdb.core._ext.storage.memtable.arena cimport arena_adopt, arena_unmap
 from phantomdb.core._ext.storage.memtable.memtable cimport MEMTABLE_MAX_HEIGHT, memtable_new, memtable_release
 from phantomdb.core._ext.storage.memtable.node cimport node_at
-from phantomdb.core._ext.storage.platform cimport (add_u64, load_u64, mutex_destroy, mutex_init, mutex_lock,
+from phantomdb.core._ext.storage.platform cimport (add_u32, add_u64, load_u64, mutex_destroy, mutex_init, mutex_lock,
                                                    mutex_trylock, mutex_unlock, store_ptr, store_u64)
+from phantomdb.core._ext.storage.replicas.replication cimport Replica
 from phantomdb.core._ext.storage.sharding cimport Sharding
-from phantomdb.core._ext.storage.status cimport INVALID, NO_MEMORY, NO_OFFSET, fail, fail_errno, raise_status
-from phantomdb.core._ext.storage.tree.view cimport View, view_with_memtable
+from phantomdb.core._ext.storage.status cimport NO_MEMORY, NO_OFFSET, error_detail, fail, fail_errno, raise_status
+from phantomdb.core._ext.storage.tree.view cimport view_release, view_with_memtable
 
 
 cdef void move_arena(Memtable *memtable, char *arena) noexcept nogil:
@@ -43,6 +44,12 @@ cdef bint is_in_view(const View *view, const Memtable *memtable) noexcept nogil:
             if view.partitions[i].memtables[j] == memtable:
                 return True
     return False
+
+
+cdef bint is_listed(const SharedMemtable *shared, const Memtable *memtable) noexcept nogil:
+    while shared != NULL and shared.memtable != memtable:
+        shared = shared.next
+    return shared != NULL
 
 
 cdef inline bint is_shareable(const Gap *gap) noexcept nogil:
@@ -73,13 +80,14 @@ cdef class SharingEngine(Engine):
             close(self.page_descriptor)
         mutex_destroy(&self.sharing_mutex)
 
-    def share(self):
-        """Continues in shared memtables. Workers can attach once the present ones are flushed."""
+    def share(self, Replica replica=None):
+        """Continues in shared memtables. Workers can attach once the present ones are flushed.
+
+        A `replica` cannot flush without a majority. Its memtables are moved instead, so no other thread may use the
+        engine yet. From then on it keeps all versions, until its cluster tells it a horizon."""
         cdef Page *page
         cdef uint32_t i
         cdef int status = self.check_usable()
-        if status == 0 and self.quorum != NULL:
-            status = fail(INVALID, "a node of a cluster has no workers", NULL, <uint64_t> NO_OFFSET)
         with nogil:
             mutex_lock(&self.commit_mutex)
             if status == 0 and self.page == NULL:
@@ -90,11 +98,27 @@ cdef class SharingEngine(Engine):
                     page.view_number = 1
                     store_ptr(<void **> &self.page, page)
                     self.publish_gaps()
-            for i in range(self.partition_count):
-                status = status or self._rotate(i, self.memtable_bytes)
+            if replica is None:
+                for i in range(self.partition_count):
+                    status = status or self._rotate(i, self.memtable_bytes)
+            elif status == 0:
+                status = self.share_memtables(self.view, NULL)
+                replica.lease_until_ns, self.page.applied_ts = &self.page.lease_until_ns, self.last_ts
+                (<Sharding *> self.sharding).kept_ts = self.visible_ts
+                add_u32(&self.watchers, 1)                  # so that each commit comes to wake()
             mutex_unlock(&self.commit_mutex)
         if status < 0:
             raise_status(status)
+
+    @property
+    def term(self):
+        """Counts this node's elections; 0 while it follows, and if it stands alone."""
+        return load_u64(&self.quorum.term) if self.quorum != NULL else 0
+
+    def publish_now(self, uint64_t timestamp):
+        """Lets the workers' snapshots begin at a timestamp up to which this replica is complete."""
+        if self.page != NULL:
+            raise_u64(&self.page.now_ts, timestamp)
 
     def keep_versions(self, uint64_t since):
         """Keeps compactions from dropping what any snapshot from this timestamp on sees. 0 ends that."""
@@ -111,33 +135,51 @@ cdef class SharingEngine(Engine):
 
     # ---------------------------------------------------------------- memtables and views
 
+    cdef int share_memtable(self, Memtable *memtable) noexcept nogil:
+        """Moves a memtable that no other thread knows yet into shared memory."""
+        cdef SharedMemtable *shared = <SharedMemtable *> malloc(sizeof(SharedMemtable))
+        if shared == NULL:
+            return fail(NO_MEMORY, "memtable", NULL, <uint64_t> NO_OFFSET)
+        cdef char *arena = <char *> share_memory(memtable.capacity + KEY_SLACK_BYTES, &shared.descriptor)
+        if arena == NULL:
+            fail_errno(errno, "shared memory for a memtable", NULL)
+            free(shared)
+            return error_detail().status
+        if memtable.entry_count:
+            memcpy(arena, memtable.arena, memtable.used)
+        node_at(arena, memtable.head).shape = MEMTABLE_MAX_HEIGHT
+        move_arena(memtable, arena)
+        mutex_lock(&self.sharing_mutex)
+        self.last_serial += 1
+        shared.memtable, shared.serial, shared.next, self.shared = memtable, self.last_serial, self.shared, shared
+        mutex_unlock(&self.sharing_mutex)
+        return 0
+
+    cdef int share_memtables(self, const View *view, const View *known) noexcept nogil:
+        """Commit lock held. Shares the memtables of a view, except those in `known` and those that are shared."""
+        cdef Memtable *memtable
+        cdef uint32_t i, j
+        cdef int status = 0
+        for i in range(view.partition_count):
+            for j in range(view.partitions[i].memtable_count):
+                memtable = view.partitions[i].memtables[j]
+                if not (is_listed(self.shared, memtable) or (known != NULL and is_in_view(known, memtable))):
+                    status = status or self.share_memtable(memtable)
+        return status
+
     cdef int _rotate(self, uint32_t partition, uint64_t capacity) noexcept nogil:
         if self.page == NULL:
             return Engine._rotate(self, partition, capacity)
-        cdef SharedMemtable *shared = <SharedMemtable *> malloc(sizeof(SharedMemtable))
         cdef Memtable *fresh = memtable_new(capacity)
-        cdef char *arena = NULL
-        cdef View *view = NULL
-        cdef int status = fail(NO_MEMORY, "memtable", NULL, <uint64_t> NO_OFFSET)
-        if shared != NULL and fresh != NULL:
-            arena = <char *> share_memory(fresh.capacity + KEY_SLACK_BYTES, &shared.descriptor)
-            if arena == NULL:
-                status = fail_errno(errno, "shared memory for a memtable", NULL)
-        if arena != NULL:
-            move_arena(fresh, arena)
-            node_at(arena, fresh.head).shape = MEMTABLE_MAX_HEIGHT
-            fresh.first_value_file, fresh.first_log_segment = <uint64_t> -1, log_current_segment(self.log)
-            view = view_with_memtable(self.view, partition, fresh)
+        cdef View *view = view_with_memtable(self.view, partition, fresh) if fresh != NULL else NULL
         memtable_release(fresh)                             # the view holds it now
         if view == NULL:
-            if arena != NULL:
-                close(shared.descriptor)
-            free(shared)
+            return fail(NO_MEMORY, "memtable", NULL, <uint64_t> NO_OFFSET)
+        fresh.first_value_file, fresh.first_log_segment = <uint64_t> -1, log_current_segment(self.log)
+        cdef int status = self.share_memtable(fresh)
+        if status < 0:
+            view_release(view)
             return status
-        mutex_lock(&self.sharing_mutex)
-        self.last_serial += 1
-        shared.memtable, shared.serial, shared.next, self.shared = fresh, self.last_serial, self.shared, shared
-        mutex_unlock(&self.sharing_mutex)
         self._replace_view(view)
         self.wake(WORK_FLUSH)
         return 0
@@ -148,6 +190,9 @@ cdef class SharingEngine(Engine):
         if self.page == NULL:
             Engine._replace_view(self, view)
             return
+        # A cut of the log brings copies. If one cannot be shared, the workers' reads fail until it is flushed.
+        if self.quorum != NULL and self.share_memtables(view, self.view) < 0:
+            error_detail().status = 0
         if self.frozen:                                     # the tables of an ingest may have keys in the gaps
             gaps_clear(self.gaps)
             self.publish_gaps()
@@ -171,8 +216,9 @@ cdef class SharingEngine(Engine):
             return Engine._apply(self, payload, size, ts)
         cdef Memtable *first = self.view.partitions[0].memtables[0]         # each partition gets each range delete
         cdef uint32_t tombstone_count = first.tombstone_count
+        cdef uint64_t rule_changes = (<Sharding *> self.sharding).rule_changes
         cdef int status = Engine._apply(self, payload, size, ts)
-        if first.tombstone_count != tombstone_count:
+        if first.tombstone_count != tombstone_count or (<Sharding *> self.sharding).rule_changes != rule_changes:
             add_u64(&self.page.view_number, 1)
         if self.gaps.count or self.page.gap_count:
             self.publish_gaps()
@@ -183,7 +229,7 @@ cdef class SharingEngine(Engine):
 
     cdef int finish_commit(self, uint64_t commit_ts, uint64_t end_lsn) noexcept nogil:
         cdef int status
-        if self.page != NULL and log_wait_durable(self.log, end_lsn) == 0:
+        if self.page != NULL and self.quorum == NULL and log_wait_durable(self.log, end_lsn) == 0:
             raise_u64(&self.page.visible_ts, commit_ts)
         status = Engine.finish_commit(self, commit_ts, end_lsn)
         if status == 0 and self.page != NULL:               # sharing may have begun meanwhile
@@ -191,8 +237,10 @@ cdef class SharingEngine(Engine):
         return status
 
     cdef void wake(self, uint32_t flags) noexcept nogil:
-        if self.page != NULL:                               # an ingest ends so
+        if self.page != NULL:                               # an ingest ends so, and a replica's commit
             raise_u64(&self.page.visible_ts, load_u64(&self.visible_ts))
+            if self.quorum != NULL:
+                raise_u64(&self.page.term, load_u64(&self.quorum.term))
         Engine.wake(self, flags)
 
     cdef int check_usable(self) noexcept nogil:

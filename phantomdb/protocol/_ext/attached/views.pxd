@@ -12,12 +12,14 @@ from libc.stddef cimport size_t
 
 from .sharing cimport SharingEngine
 from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.sharding cimport Sharding
 from phantomdb.core._ext.storage.sstable.format cimport Buffer
 from phantomdb.core._ext.storage.tree.view cimport View
 
 cdef struct Head:
     uint64_t view_number             # of the page
     uint64_t gc_floor_ts
+    Sharding sharding                # for its rules
 
 # The owner's side. Appends the current view to `out`, and to `descriptors` copies (int) that the caller must send and
 # close, also after a failure. `view` gets a reference.

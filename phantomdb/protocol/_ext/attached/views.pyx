@@ -135,8 +135,9 @@ cdef int describe_view(SharingEngine engine, const char *known, size_t known_siz
     cdef int status
     mutex_lock(&engine.sharing_mutex)
     view[0] = view_retain(engine.view)
-    # The number is read before the tombstones, and the floor after the view: each then covers what it must.
-    head = Head(load_u64(&engine.page.view_number), load_u64(&engine.gc_floor_ts))
+    # The number is read before the tombstones and rules, and the floor after the view: each then covers what it must.
+    head.view_number = load_u64(&engine.page.view_number)
+    head.gc_floor_ts, head.sharding = load_u64(&engine.gc_floor_ts), (<Sharding *> engine.sharding)[0]
     status = buffer_append(out, &head, sizeof(head))
     for i in range(view[0].partition_count):
         partition = &view[0].partitions[i]

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.wire.command import Command, Subject
     from phantomdb.frontends.document.wire.messages import Request
     from phantomdb.server.admission.client import Client
-    from phantomdb.server.cluster.member import Member
+    from phantomdb.server.cluster.view import MemberView
     from phantomdb.server.node.server_state import ServerState
     from phantomdb.server.node.shadows.links import Links
 
@@ -46,7 +46,7 @@ class WireNode:
         self._home = None if links is None else Home(links, client)
 
     @property
-    def _member(self) -> Member | None:
+    def _member(self) -> MemberView | None:
         return None if self._server.host is None else self._server.host.member
 
     @property
@@ -56,15 +56,14 @@ class WireNode:
     def topology(self) -> Topology | None:
         if (member := self._member) is None:
             return None
-        raft = member.node.raft
-        term, replica = raft.term, raft.leader  # in this order, a deposed leader cannot claim a new term
+        term, replica = member.consensus_term, member.leader  # in this order, a deposed leader cannot claim a new term
         leader = member.identity.locations.get(replica)
         return Topology(
             [address for address, _ in member.clients()],
             None if leader is None else leader.client,
             replica == member.replica,
             term,
-            len(raft.members.voters) // 2 + 1,
+            len(member.members.voters) // 2 + 1,
         )
 
     def require(self, *, reads_anywhere: bool, in_transaction: bool = False) -> None:

@@ -22,7 +22,7 @@ from phantomdb.server.node.shadows.frames import FRAME_BYTES_MAX, HELLO, MAGIC, 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.server.admission.client import Client
-    from phantomdb.server.cluster.member import Member
+    from phantomdb.server.cluster.view import MemberView
     from phantomdb.server.node.server_state import ServerState
 
 CONNECT_S = 2.0  # for each step of opening a link
@@ -94,7 +94,7 @@ class Links:
     """What the connections of one server share. Any thread may call the methods, unless they say otherwise.
     `serve` has the loop read and write a new link."""
 
-    def __init__(self, server: ServerState, member: Member, serve: Callable[[Link], None]) -> None:
+    def __init__(self, server: ServerState, member: MemberView, serve: Callable[[Link], None]) -> None:
         self.server, self.member, self._serve = server, member, serve
         self._leaders: dict[int, tuple[int, float]] = {}  # by hash slot: the node, and until when
         self._avoided_until: dict[int, float] = {}  # by node
@@ -109,7 +109,7 @@ class Links:
 
     @property
     def connected(self) -> Collection[int]:
-        return self.member.node.neighbours
+        return self.member.neighbours
 
     def node_for(self, hash_slot: int) -> int:
         """Returns the other node to which a statement about this hash slot should go, or 0."""
