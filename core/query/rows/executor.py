@@ -250,7 +250,7 @@ def _cost_of_printing(node: plan.Node) -> float:
     if not traits & (PARAMETER | CONTEXT | VOLATILE) or traits & WINDOW:
         return 0.0
     parts = list(walk(node))
-    if not any(isinstance(part, plan.Aggregate | plan.Limit) for part in parts):
+    if not any(isinstance(part, plan.Aggregate | plan.Distinct | plan.Limit) for part in parts):
         return 0.0
     calls = (part for part in parts if isinstance(part, plan.Call | plan.AggregateCall))
     return 0.0 if any(call.operation not in _AS_COUNTED and facts(call).columns for call in calls) else PRINTING_COST
