@@ -126,7 +126,8 @@ def _counts(engine: QueryEngine) -> list[Counts]:
 
 def _locks(engine: QueryEngine) -> list[LockReport]:
     """Returns this node's locks. The waiters for a lock follow its holders, in the order of their turns."""
-    if not (entries := engine.store.term.locks.listed()):
+    term = engine.store.term
+    if term.is_over or not (entries := term.locks.listed()):
         return []
     catalog, found = engine.tables.catalogs.as_of(0), []
     targets: dict[Target, int] = {}

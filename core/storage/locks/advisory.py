@@ -6,16 +6,23 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from phantomdb.core._ext.storage.transactions.lock_owners import Owner
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.locks.modes import Mode, Target
-
-if TYPE_CHECKING:
-    from phantomdb.core.storage.term import Term
+from phantomdb.core.storage.locks.table import Locks
 
 LOST = "this session's advisory locks were lost with the leader that granted them; open another"
+
+
+class Term(Protocol):
+    """What a holder needs of storage/term.py."""
+
+    is_over: bool
+    locks: Locks
+
+    def add_claimant(self, holder: AdvisoryHolder) -> bool: ...
 
 
 class AdvisoryHolder:

@@ -108,7 +108,8 @@ cdef class LinkEnd(Sender):
             del self.recent[:max(0, len(self.recent) - (self.sent_bytes - answered_bytes))]
 
     def unanswered(self):
-        return bytes(self.recent) if self.reached and len(self.recent) == self.sent_bytes - self.answered_bytes else None
+        has_all = len(self.recent) == self.sent_bytes - self.answered_bytes
+        return bytes(self.recent) if self.reached and has_all else None
 
     cdef int send(self, bytes head, bytes rest) except -1:
         self._mutex.acquire()

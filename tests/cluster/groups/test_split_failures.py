@@ -151,7 +151,7 @@ def test_a_primary_with_an_old_map_keeps_the_outcome_that_the_new_group_needs() 
 def test_a_rule_of_splits_that_is_left_out_breaks_a_promise(mutant: Mutant, case: Callable[[], None]) -> None:
     with (
         mutant.patch(),
-        mock.patch("phantomdb.cluster.transactions.splitting._held", return_value=set()),
+        mock.patch("phantomdb.cluster.transactions.splitting._hold_back", return_value=set()),
         pytest.raises(Violation, match=f"^({mutant.complaint}):"),
     ):
         case()

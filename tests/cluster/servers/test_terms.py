@@ -135,6 +135,14 @@ def test_a_lost_transaction_holds_up_nobody_in_a_later_term(pair: Pair, isolatio
     assert one(pair.dbs[0].sql("SELECT balance FROM account")) == 5
 
 
+def test_the_locks_of_a_term_that_is_over_are_not_listed(pair: Pair) -> None:
+    holder, listed = pair.session(), "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'"
+    holder.execute("SELECT pg_advisory_lock(1)")
+    assert one(pair.dbs[0].sql(listed)) == 1
+    pair.elect(1)
+    assert one(pair.dbs[0].sql(listed)) == 0
+
+
 def test_a_function_that_locks_its_reads_is_lost_with_its_term(pair: Pair) -> None:
     attempts: list[int] = []
 

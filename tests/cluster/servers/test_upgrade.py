@@ -238,6 +238,24 @@ def test_nodes_of_both_versions_see_each_others_locks(tmp_path: Path, stack: Exi
         assert new.execute("SELECT DISTINCT n FROM job").fetchall() == [(6 if leader == 1 else 12,)]
 
 
+def test_sessions_move_between_nodes_of_both_versions(tmp_path: Path, stack: ExitStack) -> None:
+    servers, _ = three_nodes(built(NEWEST), tmp_path, stack)
+    spread(servers[1])
+    assert servers[3].stop() == 0
+    servers[3].start()
+    eventually(lambda: {group["leader"] for group in status(servers[1])["spread"]["groups"]} == {1, 2, 3})
+    with phantomdb.connect(servers[1].url) as db:
+        db.sql("CREATE TABLE job (id int PRIMARY KEY) PARTITION BY HASH (id)")
+    for number in (2, 3):
+        with psycopg.connect(f"postgresql://any@{servers[number].address}/main") as link:
+            places = set()
+            for key in range(100 * number, 100 * number + 40):
+                link.execute("INSERT INTO job VALUES (%s)", [key])
+                places |= {*link.execute("SELECT node FROM pg_stat_activity WHERE pid = pg_backend_pid()")}
+                link.commit()
+            assert len(places) == 3 and link.execute("SELECT pg_try_advisory_lock(%s)", [number]).fetchone() == (True,)
+
+
 def test_outdated_indexes_are_built_again_after_finalize(tmp_path: Path, stack: ExitStack) -> None:
     servers, url = three_nodes(built(WITH_GROUPS), tmp_path, stack)
     spread(servers[1])

@@ -62,7 +62,7 @@ def test_each_node_sees_what_the_others_have_committed(nodes: list[Nearby], is_s
             assert [one.payload for one in client.notifies(timeout=PATIENCE_S, stop_after=9)] == list("012345678")
 
 
-def test_a_new_leader_ends_only_sessions_that_hold_something(nodes: list[Nearby]) -> None:
+def test_a_new_leader_ends_only_transactions_and_the_locks_of_the_old_one(nodes: list[Nearby]) -> None:
     with ExitStack() as stack:
         holding, idle = ([stack.enter_context(connect(node)) for node in nodes] for _ in range(2))
         db = stack.enter_context(phantomdb.connect("phantomdb://" + ",".join(node.address for node in nodes)))
@@ -70,14 +70,15 @@ def test_a_new_leader_ends_only_sessions_that_hold_something(nodes: list[Nearby]
         idle[0].execute("CREATE TABLE t (id integer PRIMARY KEY); NOTIFY a, 'before'")
         for client in idle:
             client.execute("LISTEN b")
-        holding[1].execute("SELECT pg_advisory_lock(1)")
-        for number in (0, 2):
+        holding[0].execute("SELECT pg_advisory_lock(1)")
+        for number in (1, 2):
             holding[number].execute(f"BEGIN; INSERT INTO t VALUES ({number}); NOTIFY a, 'lost'")
         assert ask(nodes_at(nodes[0].address), "transfer", 2) == 2
         eventually(lambda: all(node.host.member and node.host.member.node.raft.leader == 2 for node in nodes))
         for client in holding:
             with pytest.raises(psycopg.OperationalError):
                 client.execute("COMMIT")
+        assert [client.closed for client in holding] == [True, False, False]
         idle[2].execute("NOTIFY a, 'after'; NOTIFY b, 'still'")
         for client in idle:
             assert client.execute("TABLE t").fetchall() == []
