@@ -54,8 +54,9 @@ class _Fixed(Primitive):
 class _Integer(_Fixed):
     graphql_scalar = "Int"
 
-    def parse(self, text: str) -> int:
-        return read_int(text, self.type.bits)
+    @cached_property
+    def parse(self) -> Callable[[str], int]:
+        return partial(read_int, self.type.bits)
 
     format = staticmethod(str)  # type: ignore[assignment]
 

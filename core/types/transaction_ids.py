@@ -38,7 +38,7 @@ class FullTransactionId(DataType):
     storage = Kind.INT
 
     def parse(self, text: str) -> int:
-        return _checked(read_int(text, 64))
+        return _checked(read_int(64, text))
 
     def format(self, value: int) -> str:
         return str(value)
@@ -66,7 +66,7 @@ class TransactionId(DataType):
     storage = Kind.INT
 
     def parse(self, text: str) -> int:
-        return _short(read_int(text, 64))
+        return _short(read_int(64, text))
 
     def format(self, value: int) -> str:
         return str(value)

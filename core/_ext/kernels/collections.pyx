@@ -46,7 +46,7 @@ def array_key(key, items):
 
 cdef inline bint is_equal(object key, object item, object wanted_key) except -1:
     """NULL equals NULL."""
-    return item is wanted_key if item is None or wanted_key is None else key_of(key, item) == wanted_key
+    return item is wanted_key if item is None or wanted_key is None else after_call(key_of(key, item)) == wanted_key
 
 
 def positions(key, items, wanted):

@@ -340,7 +340,7 @@ def sum_of(a, b):
 
 
 cdef object scaled(double months, double days, double microseconds):
-    """A fraction of a month goes to the days, a fraction of a day to the clock. PostgreSQL computes with floats, too."""
+    """A fraction of a month goes to the days, a fraction of a day to the clock; in floats, as in PostgreSQL."""
     cdef double rest_days = nearbyint((months - trunc(months)) * 30 * 1e6) / 1e6
     cdef double seconds = nearbyint((days - trunc(days) + rest_days - trunc(rest_days)) * 86400 * 1e6) / 1e6
     cdef double carried = trunc(seconds / 86400)

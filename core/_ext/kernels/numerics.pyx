@@ -818,7 +818,7 @@ cdef bint scan(object text, Written *number) except -1:
     return count > 0 and at == end
 
 
-def read_int(text, int bits):
+def read_int(int bits, text):
     cdef Written number
     if not (scan(text, &number) and number.is_whole):
         raise InvalidTextRepresentation(f'invalid input syntax for type {INTEGER_NAMES[bits]}: "{text}"')

@@ -161,7 +161,7 @@ def system_relations() -> Mapping[int, str]:
 def find_relation(text: str) -> int | None:
     """The oid of a relation, an index or a system table; a number is an oid already."""
     if text.strip().isdecimal():
-        return read_int(text, 64)
+        return read_int(64, text)
     *schemas, name = parse_ident(text)
     if schemas[-1:] in ([], ["pg_catalog"]) and name in oids.SYSTEM_TABLES:
         return oids.SYSTEM_TABLES[name]
@@ -222,7 +222,7 @@ def require_schema_of(text: str) -> None:
 
 def find_schema(text: str) -> int | None:
     if text.strip().isdecimal():
-        return read_int(text, 64)
+        return read_int(64, text)
     name = single_name(text)
     return oids.SYSTEM_SCHEMAS.get(name) or next(map(oid, path(catalog(), [name])), None)
 
@@ -273,7 +273,7 @@ def _plain_type_name(text: str) -> str:
 
 def find_type(text: str) -> int | None:
     if text.strip().isdecimal():
-        return read_int(text, 64)
+        return read_int(64, text)
     text = _plain_type_name(text)
     number = oid_of_name(text)
     if (

@@ -61,7 +61,7 @@ def _functions(text: str) -> list[int]:
 
 def _find_function(text: str) -> int | None:
     if text.isdecimal() or text == "-":
-        return read_int(text.replace("-", "0"), 64)
+        return read_int(64, text.replace("-", "0"))
     found = _functions(text)
     return found[0] if len(found) == 1 else None
 
@@ -133,7 +133,7 @@ def _operators(text: str) -> list[int]:
 
 
 def _find_operator(text: str) -> int | None:
-    found = [read_int(text, 64)] if text.isdecimal() else _operators(text)
+    found = [read_int(64, text)] if text.isdecimal() else _operators(text)
     return found[0] if len(found) == 1 else None
 
 
@@ -166,7 +166,7 @@ def _operator_name(number: int, *, has_types: bool) -> str:
 
 def _find_collation(text: str) -> int | None:
     if text.isdecimal():
-        return read_int(text, 64)
+        return read_int(64, text)
     *schemas, name = parse_ident(text)
     catalog = lookup.catalog()
     found = built_in_collation(name) if schemas in ([], ["pg_catalog"]) else None
@@ -202,7 +202,7 @@ def _roles() -> dict[str, int]:
 
 
 def _find_role(text: str) -> int | None:
-    return read_int(text, 64) if text.isdecimal() else _roles().get(lookup.single_name(text))
+    return read_int(64, text) if text.isdecimal() else _roles().get(lookup.single_name(text))
 
 
 def _role_oid(text: str) -> int:

@@ -89,7 +89,7 @@ def numeric_from_float(value: float, bits: int) -> Decimal:
     return read_numeric(f"{value:.{6 if bits == 32 else 15}g}")
 
 
-def read_int(text: str, bits: int) -> int:
+def read_int(bits: int, text: str) -> int:
     if not _INT_TEXT.fullmatch(text):
         raise InvalidTextRepresentation(f'invalid input syntax for type {Type(Kind.INT, bits)}: "{text}"')
     low, high = INT_LIMITS[bits]

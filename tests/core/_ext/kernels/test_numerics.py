@@ -142,7 +142,7 @@ def test_integers_are_read_and_checked(seed):
         ends = chance.choices(
             ["", "", "", "", " ", "\n\t", "+", "-", "00", ".", "e1", "\0", "_", "\xa0", "٣", "0" * 1000], k=2
         )
-        assert_same(numerics.read_int, oracle.read_int, chance.choice([str(value), "", "5"]).join(ends), bits)
+        assert_same(numerics.read_int, oracle.read_int, bits, chance.choice([str(value), "", "5"]).join(ends))
 
 
 @pytest.mark.parametrize(
