@@ -26,7 +26,12 @@ ANY_MAX = 1429  # uses of typing.Any in the product; lower it when they fall, an
 PRODUCT_FOLDERS = {"core", "frontends", "cluster", "phantomdb"}
 # By extension, the Python modules that it imports. They stand below it, so they must not load it.
 BELOW_EXTENSIONS = {
-    "core/_ext/kernels/dates": ("core.errors.statements", "core.values", "core.values.time_zones"),
+    "core/_ext/kernels/dates": (
+        "core.errors.statements",
+        "core.values",
+        "core.values.infinite",
+        "core.values.time_zones",
+    ),
     "core/_ext/kernels/documents": (
         "core.errors.statements",
         "core.values",

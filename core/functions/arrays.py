@@ -201,10 +201,10 @@ def _prepend(types: Sequence[Type]) -> Callable[[object, list[object] | None], l
     return lambda item, items: concatenate([item], items)
 
 
-def _concatenate(types: Sequence[Type]) -> Callable[[list[Any] | None, list[Any] | None], list[Any] | None]:
+def _concatenate(types: Sequence[Type]) -> Callable[[list[object] | None, list[object] | None], list[object] | None]:
     inner = types[0].element if _is_nested(types[0]) else None
 
-    def concatenate(a: list[Any] | None, b: list[Any] | None) -> list[Any] | None:
+    def concatenate(a: list[Any] | None, b: list[Any] | None) -> list[object] | None:
         if a is None or b is None:
             return b if a is None else a
         if inner is not None and a and b and lengths(a[0] or [], inner) != lengths(b[0] or [], inner):
@@ -362,13 +362,13 @@ def _slice(items: list[T], low: int, high: int = MAX_ITEMS) -> list[T]:
     return items[low - 1 if low > 0 else 0 : high] if high > 0 else []
 
 
-def _slices(items: list[Any] | None, bounds: list[Any]) -> list[Any] | None:
+def _slices(items: list[Any] | None, bounds: list[int | None]) -> list[Any] | None:
     """Slices several dimensions of an array. `bounds`: the lower and the upper bound of each dimension. The result is
     empty if any dimension's slice is."""
     if items is None or None in bounds:
         return None
     low, high, *rest = bounds
-    selected = _slice(items, low, high)
+    selected = _slice(items, low or 0, high or 0)
     inner = [_slices(item, rest) for item in selected] if rest else selected
     return inner if not rest or any(inner) else []
 

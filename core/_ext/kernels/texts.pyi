@@ -1,7 +1,7 @@
 """The functions on text. One whose result would be too long raises ProgramLimitExceeded."""
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, AnyStr, TypeAlias
+from typing import AnyStr, TypeAlias
 
 from regex import Match
 
@@ -43,7 +43,7 @@ def trim(from_left: bool, from_right: bool, text: AnyStr, unwanted: AnyStr = ...
     """The text without the unwanted characters, or blanks, at its ends."""
 
 def join_items(
-    write: Callable[[Any], str], items: Iterable[object] | None, separator: str | None, null_text: str | None = None
+    write: Callable[[object], str], items: Iterable[object] | None, separator: str | None, null_text: str | None = None
 ) -> str | None:
     """array_to_string()."""
 

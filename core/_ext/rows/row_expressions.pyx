@@ -332,7 +332,8 @@ cdef class Staged:
     """A strict function whose arguments after the first, such as a pattern and its flags, take long to read:
     `function(first, read(*others))`. If they are the same for all rows, a StagedCall reads them once."""
 
-    cdef readonly object function, read
+    cdef object function
+    cdef readonly object read
 
     def __init__(self, function, read):
         self.function, self.read = function, read

@@ -7,7 +7,7 @@ import math
 import random
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from typing import Any
+from typing import TypeVar
 
 from phantomdb.core._ext.kernels.numerics import KERNELS, int_in_range, numeric_in_range, scale_of
 from phantomdb.core._ext.rows.row_expressions import Staged
@@ -181,11 +181,12 @@ scalar(
 # -------------------------------------------------------------------- buckets
 
 
-_Buckets = tuple[Any, Any, int, Any, bool]  # the arguments; the whole width, halved for floats; whether low < high
+Number = TypeVar("Number", float, Decimal)
 _NAN_IN_BUCKET = "operand, lower bound, and upper bound cannot be NaN"
 
 
-def _buckets(low: Any, high: Any, count: int) -> _Buckets:
+def _buckets(low: Number, high: Number, count: int) -> tuple[Number, Number, int, Number, bool]:
+    """The arguments; the whole width, halved for floats; and whether the bounds rise."""
     if count <= 0:
         raise InvalidWidthBucketArgument("count must be greater than zero")
     if low != low or high != high:
@@ -194,10 +195,12 @@ def _buckets(low: Any, high: Any, count: int) -> _Buckets:
         raise InvalidWidthBucketArgument("lower and upper bounds must be finite")
     if low == high:
         raise InvalidWidthBucketArgument("lower bound cannot equal upper bound")
-    return low, high, count, high / 2 - low / 2 if isinstance(low, float) else EXACT.subtract(high, low), low < high
+    if isinstance(low, float):
+        return low, high, count, high / 2 - low / 2, low < high
+    return low, high, count, EXACT.subtract(high, low), low < high
 
 
-def _bucket(value: Any, buckets: _Buckets) -> int:
+def _bucket(value: Number, buckets: tuple[Number, Number, int, Number, bool]) -> int:
     low, high, count, whole, is_rising = buckets
     if value != value:
         raise InvalidWidthBucketArgument(_NAN_IN_BUCKET)
