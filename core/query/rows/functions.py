@@ -119,8 +119,12 @@ def _side_by_side(
 
 
 def _name(preparer: Preparer, function: plan.TableFunction) -> str:
-    routine = preparer.catalog.get(plan.called_routine(function) or 0)
-    return plan.shown_name(function) if routine is None else routine.name
+    match function:
+        case plan.TableFunction(operation=Operation.SEQUENCE_STATE, arguments=(plan.Literal(value=int(number)), *_)):
+            source = preparer.catalog.get(number)
+        case _:
+            source = preparer.catalog.get(plan.called_routine(function) or 0)
+    return plan.shown_name(function) if source is None else source.name
 
 
 def virtual_table(preparer: Preparer, node: plan.VirtualTable, conditions: Sequence[plan.Expression]) -> PhysicalNode:
