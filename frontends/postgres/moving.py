@@ -73,6 +73,7 @@ class Counterpart:
         self.transaction: TransactionImage | None = None  # that has yet to begin, here or there
         self.is_back = False  # it has come with an answer, and not with a request
         self.loss: Loss | None = None  # that the client has yet to hear of
+        self._told_in: object = None  # the transaction of the last image of progress()
 
     def hand_over(self) -> bytes | None:
         return self._image("")
@@ -89,22 +90,29 @@ class Counterpart:
 
     def progress(self, answer: bytes, is_last: bool) -> tuple[int, bytes] | None:
         """The unnamed statement is left out, since most drivers replace it in each request."""
-        backend, reached = self._backend, MIDDLE
+        backend, session, reached = self._backend, self._session, MIDDLE
         # A part ends with a request only if the next is there already. Otherwise a value may have these bytes.
         if backend.is_idle and answer[-6:-1] == _READY and (is_last or self._has_pending()):
             reached = OUTSIDE if answer.endswith(b"I") else INSIDE
         elif _READY in answer or backend.is_copying:
             return None
-        if not moving.outlives_node(self._session) or (prepared := self._prepared_changes(self._unnamed)) is None:
+        if not moving.outlives_node(session):
             return None
-        image = self._with_changes(Image(prepared=prepared))
+        # The settings that a rollback would leave stay the same within a transaction.
+        transaction = session.transaction_state.transaction
+        is_same = transaction is not None and transaction is self._told_in
+        if is_same and self._sql.prepared == self._prepared and session.sequence_values == self._sequence_values:
+            return reached, b""
+        if (prepared := self._prepared_changes(self._unnamed)) is None:
+            return None
+        image, self._told_in = self._with_changes(Image(prepared=prepared)), transaction
         return reached, b"" if image == _UNCHANGED else _encoded(image)
 
     def _image(self, last: str) -> bytes | None:
         if (prepared := self._prepared_changes(self._backend.fast.unnamed)) is None:
             return None
         self.transaction, self.is_back = moving.take_transaction(self._session), False
-        self._backend.idle.since_s = math.inf
+        self._backend.idle.since_s, self._told_in = math.inf, None
         return _encoded(self._with_changes(Image(prepared=prepared, transaction=self.transaction, last=last)))
 
     def _with_changes(self, image: Image) -> Image:
