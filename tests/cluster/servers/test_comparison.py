@@ -117,7 +117,7 @@ def test_a_leader_that_differs_hands_over_and_is_rebuilt(
     nodes: list[Nearby], db: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr(comparison.Comparison, "_compare", lambda _: None)
+        patch.setattr(comparison.Comparison, "_compare", lambda *_: None)
         spoil(db, monkeypatch, nodes[1])
         assert ask(nodes_at(nodes[0].address), "transfer", 2) == 2
         assert db.kv.get(b"key 0200").startswith(b"wrong")
