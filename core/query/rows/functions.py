@@ -119,11 +119,7 @@ def _side_by_side(
 
 
 def _name(preparer: Preparer, function: plan.TableFunction) -> str:
-    match function:
-        case plan.TableFunction(operation=Operation.SEQUENCE_STATE, arguments=(plan.Literal(value=int(number)), *_)):
-            source = preparer.catalog.get(number)
-        case _:
-            source = preparer.catalog.get(plan.called_routine(function) or 0)
+    source = preparer.catalog.get(plan.called_object(function) or 0)
     return plan.shown_name(function) if source is None else source.name
 
 
