@@ -44,6 +44,7 @@ NEEDS = {  # by the beginning of a command
         "graphql.policies",
         "graphql.tracker",
         "server.workers",
+        "clusters.workers",
         "report",
     ),
     "node": ("graphql.over_http", "graphql.policies", "graphql.tracker", "report"),
