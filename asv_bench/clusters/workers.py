@@ -1,8 +1,8 @@
 """What a node with workers spends on a transaction, and how much of that is its owner's, which all workers share.
 
-    python -m asv_bench.clusters.workers [--workers 2] [--scale 4] [--seconds 3] [--runs 3]
+    python -m asv_bench.clusters.workers [--workers 2] [--clients 8] [--scale 4] [--seconds 3] [--runs 3]
 
-Eight clients of pgbench ask one of three nodes, which do not sync. The figures are microseconds of processor time at
+Clients of pgbench ask one of three nodes, which do not sync. The figures are microseconds of processor time at
 that node: without workers, of all its processes with workers, and of its owner. In a sharded cluster the accounts lie
 in the groups, and the clients ask the root's leader. It needs Linux.
 """
@@ -53,7 +53,10 @@ def rows(folder: Path, options: argparse.Namespace, *, is_sharded: bool) -> Iter
         places = zip(*map(leader_and_follower, clusters), strict=True)
         for place, servers in zip(["sharded"] if is_sharded else ["leader", "follower"], places, strict=False):
             for script, name in pgbench.SCRIPTS.items():
-                runs = [[measure(server, script, options.seconds) for server in servers] for _ in range(options.runs)]
+                runs = [
+                    [measure(server, script, options.seconds, options.clients) for server in servers]
+                    for _ in range(options.runs)
+                ]
                 alone, together = (statistics.median(run[side][0] for run in runs) for side in range(2))
                 owner = statistics.median(run[1][1] for run in runs)
                 yield f"| {place}, {name} | {alone:,.0f} | {together:,.0f} | {owner:,.1f} | {owner / together:.0%} |"
@@ -61,7 +64,7 @@ def rows(folder: Path, options: argparse.Namespace, *, is_sharded: bool) -> Iter
 
 def main() -> None:
     parser = Parser(__doc__, tiny="--scale 1 --seconds 1 --runs 1")
-    for name, default in (("workers", 2), ("scale", 4), ("seconds", 3), ("runs", 3)):
+    for name, default in (("workers", 2), ("clients", 8), ("scale", 4), ("seconds", 3), ("runs", 3)):
         parser.add_argument(f"--{name}", type=int, default=default)
     options = parser.parse_args()
     print("| µs a transaction | one process | with workers | the owner | its share |\n|---|---|---|---|---|")

@@ -30,10 +30,10 @@ CLIENTS = 8
 ROWS, READS = 20_000, 5_000
 
 
-def measure(server: postgresql.Server, script: str, seconds: int) -> tuple[float, float]:
+def measure(server: postgresql.Server, script: str, seconds: int, clients: int = CLIENTS) -> tuple[float, float]:
     """Microseconds for each transaction: of all the server's processes, and of its first."""
     before = processor_s(server.process), own_s(server.process)
-    report = pgbench.pgbench(server, "-n", "-b", script, "-M", "prepared", "-c", str(CLIENTS), "-T", str(seconds))
+    report = pgbench.pgbench(server, "-n", "-b", script, "-M", "prepared", "-c", str(clients), "-T", str(seconds))
     time.sleep(0.1)  # for PostgreSQL to collect the processes of the clients
     scale = 1e6 / int(re.findall(r"processed: (\d+)", report)[0])
     return (processor_s(server.process) - before[0]) * scale, (own_s(server.process) - before[1]) * scale

@@ -13,8 +13,10 @@ import itertools
 import logging
 import threading
 import time
+from collections import defaultdict
 from collections.abc import Callable, Collection
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, Unpack
 from weakref import WeakKeyDictionary
 
@@ -48,6 +50,7 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.member import Member
 
 LOOK_S = 0.1  # between two looks whether the State has changed; the end of a term is told at once
+SHARE_S = 0.02  # a thread that has waited so long for the call of another makes its own, which can be cancelled
 log = logging.getLogger("phantomdb.server")
 
 
@@ -184,6 +187,28 @@ class WorkerHost(Host):
         return self._link.call(ASKED, (what, arguments))
 
 
+class SharedCalls:
+    """Threads that arrive during a call share the next, so the busier a worker, the less a request costs its owner."""
+
+    def __init__(self) -> None:
+        self._turn = threading.Lock()
+        self._begun = 0
+        self._last = 0, 0  # the number of the last call that has returned, and its result
+
+    def result_of(self, call: Callable[[], int]) -> int:
+        """The result of a call that began after this method did."""
+        earlier = self._begun
+        if not self._turn.acquire(timeout=SHARE_S):
+            return call()
+        try:
+            if self._last[0] <= earlier:
+                self._begun += 1
+                self._last = self._begun, call()
+            return self._last[1]
+        finally:
+            self._turn.release()
+
+
 class WorkerMember(MemberView):
     """Its threads end with the worker's link."""
 
@@ -193,6 +218,7 @@ class WorkerMember(MemberView):
         self._database, self._store, self._link = database, database.attached_store, database.attached_store.link
         self._router = WorkerRouter(self._store)
         self._refreshing = threading.Lock()
+        self._calls: defaultdict[object, SharedCalls] = defaultdict(SharedCalls)  # of REQUIRE, by their demands
         self._entered: tuple[int, Term] = 0, self._store.term  # the owner's number for this term
         self._admitting: Term | None = None  # the term in which a call needs only the leader's lease
         self.working, self.has_leases = set(), lambda *_: False
@@ -208,7 +234,9 @@ class WorkerMember(MemberView):
         if (term := self._admitting) is not None and self._link.engine.strict_ts() and not term.is_over:
             return term
         demands["defers_grant"] = False
-        while number := self._link.wait_for(REQUIRE, demands):
+        ask = partial(self._link.wait_for, REQUIRE, demands)
+        calls = SharedCalls() if demands.get("max_staleness_s") else self._calls[frozenset(demands.items())]
+        while number := calls.result_of(ask):
             if self._entered[0] != number or self._store.unresumed:
                 self._refresh()
             entered, term = self._entered
