@@ -14,31 +14,17 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakValueDictionary
 
 from phantomdb.cluster.locks import messages
-from phantomdb.cluster.locks.leading_table import LeadingTable
+from phantomdb.cluster.locks.leading_table import LeadingTable, StandIn
 from phantomdb.cluster.locks.messages import Acquire, Enter, OfOwner, Release, Who
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core.errors import DatabaseClosed, TransactionClosed
-from phantomdb.core.storage.locks import Mode, Owner
+from phantomdb.core.errors import DatabaseClosed
+from phantomdb.core.storage.locks import Mode
 from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
     from phantomdb.cluster.locks.remote_table import RemoteTable
 
 Answer = bool | Callable[[], bool]  # a function has to be called for the answer, in a thread that may wait
-
-
-class StandIn(Owner):
-    """Represents a transaction or client of the other process in the lock table."""
-
-    def __init__(self, pid: int = 0, *, is_client: bool) -> None:
-        super().__init__(pid=pid)
-        self.is_client = is_client
-        self.is_cancelled = self.is_waiting = False
-        self.numbers: set[int] = set()
-
-    def check(self) -> None:
-        if self.is_cancelled:
-            raise TransactionClosed
 
 
 class GrantedLocks:

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from math import inf
 from typing import Protocol
 
+from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.storage.locks import LockTable, Mode, Owner, Target
 from phantomdb.core.storage.locks.table import CHECK_S, timed_out
 from phantomdb.core.storage.sharding.router import WouldBlock
@@ -20,6 +21,20 @@ ANSWER_S = 5.0  # the time that followers get to name their weak locks, even for
 def is_strong(target: Target, mode: Mode) -> bool:
     """Return whether the lock conflicts with any weak lock on a table."""
     return target[0] == "relation" and mode >= Mode.SHARE
+
+
+class StandIn(Owner):
+    """Represents a transaction or client of the other process in the lock table."""
+
+    def __init__(self, pid: int = 0, *, is_client: bool) -> None:
+        super().__init__(pid=pid)
+        self.is_client = is_client
+        self.is_cancelled = self.is_waiting = False
+        self.numbers: set[int] = set()
+
+    def check(self) -> None:
+        if self.is_cancelled:
+            raise TransactionClosed
 
 
 class Workers(Protocol):

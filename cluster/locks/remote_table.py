@@ -11,8 +11,7 @@ import itertools
 from collections.abc import Iterable, Iterator, Mapping
 
 from phantomdb.cluster.locks import messages
-from phantomdb.cluster.locks.granting import StandIn
-from phantomdb.cluster.locks.leading_table import Workers
+from phantomdb.cluster.locks.leading_table import StandIn, Workers
 from phantomdb.cluster.locks.link import Link
 from phantomdb.cluster.locks.messages import Acquire, Enter, Release, Who
 from phantomdb.cluster.transactions.requests import Method

@@ -31,7 +31,8 @@ FETCH = Method("feeds.fetch", tuple[int, int], tuple[list[Batch], int])
 CLOSE = Method("feeds.close", int, type(None))
 HURRY = Method("feeds.hurry", int, type(None))
 # From the owner, whose cursor asks only the groups of these tables. The request is the feed and a timestamp.
-WANTED: Method[tuple[int, int], list[int] | None] = Method("feeds.wanted", tuple[int, int], list[int] | None)  # type: ignore[arg-type]
+WANTED: Method[tuple[int, int], list[int] | None]
+WANTED = Method("feeds.wanted", tuple[int, int], list[int] | None)  # type: ignore[arg-type]
 Ask = Callable[[Method[tuple[int, int], list[int] | None], tuple[int, int]], list[int] | None]
 
 

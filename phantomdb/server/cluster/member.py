@@ -157,7 +157,7 @@ class Member(MemberView):
         )
         self.rebuilding = Rebuilding(identity, self.node.root, self.gossip, self.transactions)
         self.comparison = Comparison(self.groups, self.transactions, self.rebuilding)
-        self.temporary_tables = TemporaryTables(lambda: served.database, self)
+        self.temporary_tables = TemporaryTables(lambda: served.database, lambda: self.members, self.require)
         self._restoring = Restoring()
         self._fresh_at = float("-inf")  # all commits before this time are readable here
         self._resumed: Term | None = None  # the last term whose upkeep has begun

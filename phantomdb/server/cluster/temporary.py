@@ -13,7 +13,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.cluster.members import FORMAT_OF_CLAIMS
+from phantomdb.cluster.members import FORMAT_OF_CLAIMS, Members
 from phantomdb.core.activity.backends import Backends
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import NotLeader, SnapshotTooOld
@@ -23,7 +23,6 @@ from phantomdb.core.tables.work import run_step
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.core.storage.term import Term
-    from phantomdb.server.cluster.view import MemberView
 
 GRACE_S = 300.0
 LOST = "this session's temporary tables were lost with a leader of the cluster; connect again"
@@ -34,8 +33,10 @@ class TemporaryTables:
 
     pause_s = 5.0
 
-    def __init__(self, database: Callable[[], Database], member: MemberView) -> None:
-        self._database, self._member = database, member
+    def __init__(
+        self, database: Callable[[], Database], members: Callable[[], Members], require: Callable[[], object]
+    ) -> None:
+        self._database, self._members, self._require = database, members, require
         self._term: Term | None = None  # the last one in which this node has led
         self._marks: dict[int, bytes] = {}  # as they were when that term began
         self._due_at = 0.0
@@ -43,7 +44,7 @@ class TemporaryTables:
     @property
     def outlive_terms(self) -> bool:
         """False while a node of 0.3.0 may be elected, which removes all temporary tables at once."""
-        return self._member.members.format >= FORMAT_OF_CLAIMS
+        return self._members().format >= FORMAT_OF_CLAIMS
 
     def require(self, objects: TemporaryObjects) -> None:
         """Called by a session outside a transaction, before it goes on in a new term. Raises NotLeader if it cannot."""
@@ -57,7 +58,7 @@ class TemporaryTables:
         for backend in database.queries.shared(Backends).all() if self.outlive_terms else ():
             for session in backend.sessions if backend.is_connected else ():
                 if session.temporary.unclaimed():
-                    self._member.require()
+                    self._require()
                     self._claim(session.temporary)
         term, tables = database.store.term, database.queries.tables
         if not term.leads or database.store.is_attached or database.timestamp < term.first_ts:

@@ -17,6 +17,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Any, Unpack
 from weakref import WeakKeyDictionary
 
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
 
 LOOK_S = 0.1  # between two looks whether the State has changed; the end of a term is told at once
 SHARE_S = 0.02  # a thread that has waited so long for the call of another makes its own, which can be cancelled
+PING_S = 0.5  # between two pings of the owner, and until one that has no answer silences the port
 log = logging.getLogger("phantomdb.server")
 
 
@@ -85,6 +87,7 @@ DOWN = Method("node.down", bool, list[str | None])
 # The request is the term of consensus that the worker knows. The answer is None in any other.
 WITNESS: Method[int, int | None] = Method("node.witness", int, int | None)  # type: ignore[arg-type]
 HAS_ENDED_AT = Method("node.has_ended_at", tuple[int, int], bool)
+PING = Method("node.ping", bool, bool)
 OPEN_WORK = Method("node.open_work", bool, list[Open])  # from the owner
 
 
@@ -110,6 +113,7 @@ class ServedNode:
         if (member := host.member) is not None:
             handlers.serve(STATE, lambda _: self._state(member))
             session.serve_long(AWAIT_CHANGE, lambda known: self._await_change(member, session, known))
+            handlers.serve(PING, bool)
             handlers.serve(DOWN, lambda _: member.down())
             handlers.serve(WITNESS, lambda term: self._witness(member, term))
             session.serve_long(HAS_ENDED_AT, lambda request: member.has_ended_at(*request))
@@ -162,6 +166,8 @@ class ServedNode:
 
 class WorkerHost(Host):
     """A worker's side."""
+
+    member: WorkerMember | None
 
     def __init__(self, database: AttachedDatabase, secrets: Path, certificate: Path | None) -> None:
         self.database, self.secrets, self.certificate = database, secrets, certificate
@@ -222,12 +228,12 @@ class WorkerMember(MemberView):
         self._entered: tuple[int, Term] = 0, self._store.term  # the owner's number for this term
         self._admitting: Term | None = None  # the term in which a call needs only the leader's lease
         self.working, self.has_leases = set(), lambda *_: False
-        self.temporary_tables = TemporaryTables(lambda: database, self)
+        self.temporary_tables = TemporaryTables(lambda: database, lambda: self.members, self.require)
         self._refresh()
         self._store.allowed_format = lambda: self._state.allowed_format
         self._link.handlers.serve(OPEN_WORK, lambda _: self._open_work())
-        for name, step in (("node", self._follow), ("temporary", self._claim_temporary_tables)):
-            threading.Thread(target=self._repeat, args=(step,), name=f"phantomdb-{name}", daemon=True).start()
+        self._start("node", self._follow)
+        self._start("temporary", self._claim_temporary_tables)
 
     def require(self, **demands: Unpack[Demands]) -> Term | None:
         """A grant cannot be deferred, since the owner's threads take it."""
@@ -280,6 +286,30 @@ class WorkerMember(MemberView):
         return [UNNAMED] * is_admitting + open_work(self._database)
 
     # ---------------------------------------------------------------- its threads
+
+    def share_silence(self, in_loop: Callable[[Callable[[], object]], None]) -> None:
+        """Stops a port's loop whenever the owner does not answer. Clients leave a frozen node only if their pings and
+        heartbeats get no answer either."""
+
+        def ping() -> None:
+            time.sleep(PING_S)
+            due_s, has_returned = time.monotonic() + PING_S, threading.Event()
+
+            def check() -> None:
+                nonlocal due_s
+                if time.monotonic() > due_s:
+                    due_s = inf
+                    in_loop(has_returned.wait)
+
+            try:
+                self._link.call(PING, True, check)
+            finally:
+                has_returned.set()
+
+        self._start("ping", ping)
+
+    def _start(self, name: str, step: Callable[[], None]) -> None:
+        threading.Thread(target=self._repeat, args=(step,), name=f"phantomdb-{name}", daemon=True).start()
 
     def _repeat(self, step: Callable[[], None]) -> None:
         while self._link.engine.is_attached and not self._store.is_closed:

@@ -88,6 +88,8 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
             node = NodeServer(database, [ports.pop(NODE)], None, settings.secret, host, tls, admission=admission)
             node.start()
             stack.callback(node.close)
+            if host.member is not None:
+                host.member.share_silence(node.soon)
         app = application(database, None, ports, tls, host, admission)
         service = app.state.service
         service.allowances, service.token_prefix = SharedAllowances(options, link), f"{store.worker_number}."

@@ -5,12 +5,14 @@ from __future__ import annotations
 import os
 import signal
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
 import psycopg
 import pytest
 
+import phantomdb
 from tests.support.cluster.servers import are_equal, eventually, groups_are_whole, spread, status
 from tests.support.cluster.with_workers import Node, lead, three_nodes
 from tests.support.server.list_clients import ROWS, SMALL, TABLE, Clients
@@ -84,6 +86,21 @@ def test_the_workers_of_a_deposed_leader_never_see_what_its_log_loses(tmp_path: 
         first.process.send_signal(signal.SIGCONT)
         assert execute(first, "TABLE t") == [(1,), (3,)]
         assert first.workers() == workers
+
+
+def test_a_client_leaves_the_worker_of_a_frozen_leader(tmp_path: Path) -> None:
+    with (
+        ThreadPoolExecutor(1) as pool,
+        three_nodes(tmp_path, workers=(1, 0, 0)) as (first, *_),
+        phantomdb.connect(f"phantomdb://{first.address}") as db,
+    ):
+        pool.submit(db.sql, "CREATE TABLE t (k int PRIMARY KEY)").result()
+        first.process.send_signal(signal.SIGSTOP)
+        try:
+            pool.submit(db.sql, "INSERT INTO t VALUES (1)").result(60)
+        finally:
+            first.process.send_signal(signal.SIGCONT)
+        assert execute(first, "TABLE t") == [(1,)]
 
 
 def test_new_workers_serve_a_store_that_a_checkpoint_has_replaced(tmp_path: Path) -> None:
