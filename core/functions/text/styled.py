@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any
 
-from phantomdb.core.functions.registry import Like, scalar
+from phantomdb.core.functions.properties import Source
+from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.values import TEXT, Type, array, casts
 from phantomdb.core.values.styles import Styles
 
@@ -32,14 +33,14 @@ def _of_texts(type_: Type) -> Type:
     return TEXT if type_.element is None else array(_of_texts(type_.element))
 
 
-scalar("styled text", (Like.ANY, TEXT), TEXT, _text, None, "the value as a text", takes_types=True, is_internal=True)
-scalar(
+# A row is kept as a text in UTC, so its type does not tell that it is written in the session's zone.
+_styled = partial(scalar, takes_types=True, is_internal=True, volatility=Volatility.STABLE, depends_on=Source.TIME_ZONE)
+_styled("styled text", (Like.ANY, TEXT), TEXT, _text, None, "the value as a text")
+_styled(
     "styled elements",
     (Like.ARRAY, TEXT),
     lambda types: _of_texts(types[0]),
     lambda types, value, styles: _elements(types[0], value, styles),
     None,
     "each element as a text",
-    takes_types=True,
-    is_internal=True,
 )

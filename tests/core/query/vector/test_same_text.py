@@ -156,3 +156,12 @@ def test_keys_and_fields_of_documents_keep_their_digits() -> None:
         db.collection("c").insert_many([{"v": Decimal(text)} for text in ("1.50", "2", "3.125")] + [{}])
         for query in ("SELECT * FROM k ORDER BY 1", "SELECT v FROM c ORDER BY 1", "SELECT sum(v), min(v) FROM c"):
             assert text_of(db, "vector", query) == text_of(db, "row", query)
+
+
+@pytest.mark.parametrize("executor", ["row", "vector"])
+@pytest.mark.parametrize("text", ["row(at)::text", "concat(row(at))", "array_to_string(ARRAY[row(at)], '')"])
+def test_a_row_in_another_date_style_has_the_sessions_zone(executor: str, text: str) -> None:
+    with phantomdb.open(":memory:") as opened, opened.session() as db:
+        db.sql("CREATE TABLE moment AS SELECT timestamptz '2020-01-01 20:00Z' AS at")
+        db.sql(f"SET timezone = 'Asia/Tokyo'; SET datestyle = German; SET phantomdb.executor = {executor}")
+        assert db.sql(f"SELECT max({text}) FROM moment").scalar() == '("02.01.2020 05:00:00 JST")'
