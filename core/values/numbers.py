@@ -10,14 +10,12 @@ from __future__ import annotations
 import math
 import re
 import struct
-from collections.abc import Callable
 from decimal import ROUND_HALF_UP, Context, Decimal, DivisionByZero, InvalidOperation, Overflow
 
 from phantomdb.core._ext.kernels.numerics import (
     DIGITS_AFTER_POINT_MAX,
     DIGITS_BEFORE_POINT_MAX,
     KERNELS,
-    NumericSource,
     int_in_range,
     number_in_text,
 )
@@ -103,7 +101,9 @@ def read_digits(text: str) -> Decimal:
     return value
 
 
-read_numeric: Callable[[str], Decimal] = NumericSource(number_in_text, KERNELS["numeric"])
+def read_numeric(text: str) -> Decimal:
+    value: Decimal = KERNELS["numeric"](number_in_text(text))
+    return value
 
 
 def int_from_float(value: float, bits: int) -> int:

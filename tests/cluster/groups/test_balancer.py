@@ -229,7 +229,7 @@ def test_the_balancer_converges_for_many_seeds(seed: int) -> None:
 @pytest.mark.parametrize(
     ("name", "mutant", "failure"),
     [
-        ("phantomdb.cluster.groups.reconciler._has_caught_up", lambda *_: True, "was taken"),
+        ("phantomdb.cluster.groups.reconciler.has_caught_up", lambda *_: True, "was taken"),
         ("phantomdb.cluster.groups.balancer.TOLERANCE", -0.1, "does not come to rest"),
     ],
 )
