@@ -30,14 +30,12 @@ A = TypeVar("A")
 
 
 class OwnerLink:
-    """Thread-safe. `on_report` gets the answer to each report, and each of `on_end` is called when the link has
-    ended."""
+    """Thread-safe. `on_report` gets the answer to each report."""
 
     def __init__(self, connection: socket.socket, engine: AttachedEngine) -> None:
         self._connection, self.engine = connection, engine
         self.handlers = Handlers()
         self.on_report: Callable[[Kept], None] = lambda _kept: None
-        self.on_end: list[Callable[[], object]] = []
         self._reporting = threading.RLock()
         self._kept: set[int] = set()  # the snapshots of the last report that the owner has
         self._deferred: deque[Callable[[], object]] = deque()
@@ -143,8 +141,6 @@ class OwnerLink:
         finally:
             self.engine.detach()
             self._connection.close()
-            for ended in self.on_end:
-                ended()
             self.handlers.clear()
 
     def _do_rounds(self) -> None:

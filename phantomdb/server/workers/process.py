@@ -75,8 +75,9 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
         if own_app is not None:
             own_app.install(database.queries)
         store, link = database.attached_store, database.attached_store.link
-        # Its clients learn of the loss as of any server's: by the end of their connections.
-        link.on_end.append(lambda: store.is_closed or os._exit(1))
+        # Its clients learn of the loss as of any server's: by the end of their connections, never by an error.
+        link.engine.end_process_with_link(True)
+        stack.callback(link.engine.end_process_with_link, False)
         host = WorkerHost(database, Path(settings.secrets), certificate)
         admission = Admission.of_folder(database.path, options, requires_key=settings.requires_key)
         stack.callback(admission.close)

@@ -6,14 +6,14 @@ import os
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
 import psycopg
 import pytest
 
 import phantomdb
-from tests.support.cluster.servers import are_equal, eventually, groups_are_whole, spread, status
+from tests.support.cluster.servers import Server, are_equal, eventually, groups_are_whole, spread, status
 from tests.support.cluster.with_workers import Node, lead, three_nodes
 from tests.support.server.list_clients import ROWS, SMALL, TABLE, Clients
 
@@ -101,6 +101,21 @@ def test_a_client_leaves_the_worker_of_a_frozen_leader(tmp_path: Path) -> None:
         finally:
             first.process.send_signal(signal.SIGCONT)
         assert execute(first, "TABLE t") == [(1,)]
+
+
+def test_the_clients_of_a_killed_owner_lose_their_connections_and_get_no_error(tmp_path: Path) -> None:
+    def wait(node: Node) -> str | None:
+        with node.postgres() as connection, pytest.raises(psycopg.OperationalError) as caught:
+            connection.execute("SELECT pg_advisory_lock(1)")
+        return caught.value.sqlstate
+
+    with ThreadPoolExecutor(8) as pool, three_nodes(tmp_path, workers=(4, 0, 0)) as (first, *_):
+        with closing(first.postgres()) as holder:
+            holder.execute("SELECT pg_advisory_lock(1)")
+            waits = [pool.submit(wait, first) for _ in range(8)]
+            eventually(lambda: len(holder.execute("SELECT 1 FROM pg_locks WHERE NOT granted").fetchall()) == 8)
+            Server.kill(first)  # not its workers
+            assert {one.result() for one in waits} == {None}
 
 
 def test_new_workers_serve_a_store_that_a_checkpoint_has_replaced(tmp_path: Path) -> None:

@@ -21,6 +21,7 @@ cdef struct Channel:
 cdef class Channels:
     cdef object open_socket          # returns the descriptor of a new channel
     cdef uint32_t has_ended          # atomic
+    cdef bint ends_process           # end_all() does not return
     cdef mutex_t mutex               # guards the list; its holder never needs the GIL
     cdef Channel *first
     cdef Channel *add(self, int socket) noexcept nogil       # it is busy; NULL: no memory, and the socket is closed

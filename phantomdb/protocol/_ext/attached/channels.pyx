@@ -2,7 +2,7 @@
 from libc.stdint cimport uint64_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy
-from posix.unistd cimport close
+from posix.unistd cimport _exit, close
 
 from .between cimport line_await, line_end, line_free, line_offer, line_receive, line_send
 from phantomdb.core._ext.storage.platform cimport (load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
@@ -141,6 +141,8 @@ cdef class Channels:
 
     cdef int end_all(self, int status) noexcept nogil:
         cdef Channel *channel
+        if self.ends_process:
+            _exit(1)
         mutex_lock(&self.mutex)
         channel = NULL if load_u32(&self.has_ended) else self.first
         store_u32(&self.has_ended, 1)

@@ -16,6 +16,7 @@ class AttachedEngine(Engine):
         open_channel() returns the descriptor of a new channel, and keep(timestamp) raises unless the owner keeps that
         snapshot."""
 
+    def end_process_with_link(self, does: bool) -> None: ...
     def detach(self) -> None:
         """Ends all channels, and the requests on them."""
     @property

@@ -150,6 +150,10 @@ cdef class AttachedEngine(Engine):
             self.channels.end_all(CLOSED)
             error_detail().status = 0
 
+    def end_process_with_link(self, bint does):
+        """If it `does`, the first thread that finds this engine detached ends the process, and nothing is raised."""
+        self.channels.ends_process = does
+
     @property
     def is_attached(self):
         return self.channels is not None and not (self.channels.has_ended or load_u32(self.fence))
