@@ -98,6 +98,7 @@ INTERNAL = [
     ),
     "frontends/sql/definitions/test_costs.py::test_a_renamed_label_and_a_new_type_leave_other_entries_alone",
     "frontends/sql/definitions/test_costs.py::test_what_no_row_can_break_or_notice_reads_none",
+    "frontends/sql/definitions/test_costs.py::test_what_a_search_has_found_outlasts_a_rollback_and_follows_the_object",
     "frontends/sql/definitions/test_statements.py::test_several_tables_are_dropped_together",
     *(
         f"frontends/document/test_cached_finds.py::test_{name}"

@@ -129,7 +129,7 @@ def numbers_compare(operator: int, left: object, right: object) -> bool:
 def float_key(value: float | Decimal) -> object:
     """The sort key of a float or a numeric: the value itself, or for NaN an object that comes after all numbers."""
 
-def interval_key(span: tuple[int, int, int]) -> int:
+def interval_key(value: tuple[int, int, int]) -> int:
     """The length in microseconds, with 30 days to a month."""
 
 def same(value: _Value) -> _Value:

@@ -459,9 +459,9 @@ def float_key(value):
     return NAN_KEY if is_nan(value) else value
 
 
-def interval_key(span):
-    cdef long long months = span[0], days = span[1]
-    return <object> (months * 30 + days) * 86_400_000_000 + span[2]
+def interval_key(value):
+    cdef long long months = value[0], days = value[1]
+    return <object> (months * 30 + days) * 86_400_000_000 + value[2]
 
 
 def same(value):
