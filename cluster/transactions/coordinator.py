@@ -46,7 +46,7 @@ from phantomdb.core.errors import (
     PhantomError,
     RetryableConflict,
 )
-from phantomdb.core.storage.sharding.messages import decode_part
+from phantomdb.core.storage.sharding.messages import decode_part, ends_locking
 from phantomdb.core.storage.sharding.router import Return, Step, WorkByGroup
 
 T = TypeVar("T")
@@ -110,12 +110,14 @@ class Coordinator:
 
         The groups are asked one after the other, so that two statements cannot each lock some groups and wait for the
         rest."""
-        tokens = self._renewed_tokens(work.holder)
-        for group in sorted(work.parts):
-            if outcome := await self._take_intents(messages.VALIDATE_AND_LOCK, work, group, tokens, step):
-                await self._grants.take()
-                return outcome
-        return 0
+        tokens, outcome = self._renewed_tokens(work.holder), 0
+        for group, part in sorted(work.parts.items()):
+            outcome = await self._take_intents(messages.VALIDATE_AND_LOCK, work, group, tokens, step) or outcome
+            if ends_locking(outcome, part):
+                break
+        if outcome:
+            await self._grants.take()
+        return outcome
 
     async def lock(self, work: WorkByGroup, granted: set[int]) -> int:
         """Take explicit locks in several groups; see Router.lock().

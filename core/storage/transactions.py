@@ -40,6 +40,7 @@ X = TypeVar("X", bound="KeyTransaction")
 
 RUN_TIMEOUT_S = 30.0  # for so long run() starts again after conflicts
 HOLD_MAX_S = 1.0  # a function that runs longer does not lock its reads when retried
+STARVING_S = 1.0  # work whose repetitions have failed for so long is unlikely to succeed without locks
 FIRST_PAUSE_S = 0.0005  # of run(): doubles at each conflict, with full jitter
 LONGEST_PAUSE_S = 0.1
 CONCURRENT_UPDATE = "could not serialize access due to concurrent update; run the transaction again"
@@ -307,6 +308,12 @@ class Tries:
     def __init__(self, timeout_s: float, lock_timeout_s: float | None = None) -> None:
         self._lock_timeout_s, self._first_timeout_s = lock_timeout_s, None if lock_timeout_s is None else timeout_s
         self._deadline, self._pause_s = time.monotonic() + timeout_s, FIRST_PAUSE_S
+        self._timeout_s = timeout_s
+
+    @property
+    def is_starving(self) -> bool:
+        """Whether it has used STARVING_S of its time."""
+        return self._first_timeout_s is None and self._deadline - time.monotonic() <= self._timeout_s - STARVING_S
 
     def repeat(
         self,

@@ -16,6 +16,7 @@ from phantomdb.core.errors.statements import NoActiveTransaction
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.implicit import run_implicit
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
+from phantomdb.core.query.sessions.runner import is_large
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.settings import set_modes
@@ -78,7 +79,7 @@ def run_together(
 
     def begin() -> None:
         nonlocal holds
-        holds = session.has_row_work and not is_kept  # as for a single definition, the writers then wait
+        holds = session.has_row_work and not is_kept  # as for a single statement, the writers then wait
         session.begin("serializable" if holds else None)
 
     def work() -> Result:
@@ -91,6 +92,7 @@ def run_together(
             if statement.control:
                 raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
             result = sql.run(statement, parameters) if parameters else sql.run_part(statement)
+        session.has_row_work |= is_large(transaction)
         if is_undone:
             session.rollback()
         elif not is_kept:

@@ -26,6 +26,7 @@ from phantomdb.core.indexes.sharding import answer_search
 from phantomdb.core.instance import instance_of
 from phantomdb.core.query.fragments.answering import fragments_of
 from phantomdb.core.query.planning import foreign_changes
+from phantomdb.core.storage.sharding.messages import ends_locking
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import (
     ALL_HASH_SLOTS,
@@ -164,11 +165,12 @@ class LocalGroups:
         threading.Thread(target=look, name="phantomdb-watch", daemon=True).start()
 
     def validate_and_lock(self, work: WorkByGroup, step: Step) -> int:
-        outcomes = (
-            self._ask("settle", group, partial(Participant.validate_and_lock, data=part, step=step, may_block=True))
-            for group, part in sorted(work.parts.items())
-        )
-        return next(filter(None, outcomes), 0)
+        outcome = 0
+        for group, part in sorted(work.parts.items()):
+            call = partial(Participant.validate_and_lock, data=part, step=step, may_block=True)
+            if ends_locking(outcome := self._ask("settle", group, call) or outcome, part):
+                break
+        return outcome
 
     def lock(self, work: WorkByGroup, granted: set[int]) -> int:
         outcome = 0

@@ -25,6 +25,7 @@ def run_implicit(session: Session, attempts: Repetition, begin: Callable[[], obj
     back, and after a conflict it calls both again. `attempts`: the caller's `session.attempts()`."""
     notices = list(session.notices)
     transaction: KeyTransaction | None = None
+    tries = Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s)
 
     def attempt() -> T:
         nonlocal transaction
@@ -44,6 +45,7 @@ def run_implicit(session: Session, attempts: Repetition, begin: Callable[[], obj
             raise conflict
         attempts.drop()
         session.notices[:] = notices
+        session.has_row_work |= tries.is_starving
         return transaction
 
-    return Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s).repeat(attempt, undo)
+    return tries.repeat(attempt, undo)

@@ -37,6 +37,7 @@ T = TypeVar("T")
 Work = Callable[["RowTransaction"], T]
 RETRY_TIMEOUT_S = 10.0  # of a statement in a transaction of its own
 MAX_REPEATS = 8  # of a statement whose routines take other locks each time
+LARGE_WRITES = 1000  # rows and index entries, from which on a statement is unlikely to slip between steady writers
 
 
 class StalePlan(Exception):
@@ -51,6 +52,12 @@ class _Mark(Struct):
     constraint_modes: ConstraintModes | None
     build_count: int
     notice_count: int
+
+
+def is_large(transaction: KeyTransaction) -> bool:
+    """Whether the transaction writes so much that it should keep writers out if it has to run again."""
+    core = transaction.core
+    return core.write_count >= LARGE_WRITES or (core.routed is not None and core.routed.delegated is not None)
 
 
 class StatementRunner:
@@ -202,7 +209,7 @@ class StatementRunner:
                 repetition.drop()
                 tries = tries or Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s)
                 tries.wait(conflict, transaction)
-                holds = session.has_row_work
+                holds = session.has_row_work or tries.is_starving
             except IntegrityViolation:
                 try:
                     is_final = not transaction.holder.locks_tables or repetition.count >= MAX_REPEATS
@@ -241,8 +248,8 @@ class StatementRunner:
         return rows
 
     def _run_holding(self, work: Work[T], rows: RowTransaction) -> T:
-        """Runs a definition while it keeps writers out. A definition reads whole tables, so under steady writes it
-        succeeds only if the writers wait."""
+        """Runs a statement while it keeps writers out. A definition or a large change reads whole tables, so under
+        steady writes it succeeds only if the writers wait."""
         rows.transaction._begin_holding()
         rows.transaction.holder.age = 0  # a deadlock then ends the writer, who has less to repeat
         return self.run_pessimistic(work, rows)
@@ -255,6 +262,8 @@ class StatementRunner:
         except QueryError:
             self._repeat_behind_lock(rows, repetition)
             raise
+        finally:  # groups may refuse their pieces before the commit
+            self._session.has_row_work |= is_large(rows.transaction)
         if self._call_stack.is_behind_lock and not core.write_count:
             self._repeat_behind_lock(rows, repetition)
         if rows._pending is not None:

@@ -125,7 +125,7 @@ class SessionState(SessionFields):
     defines_concurrently = False  # the running definition says CONCURRENTLY
     is_repeated = False  # `commits` makes the call again, after a conflict
     known_answer: bytes | None = None  # of a call whose commit cannot be deferred, for `commits` to store with it
-    has_row_work = False  # the last attempt had a definition that works on rows
+    has_row_work = False  # the last attempt has worked on so many rows, or so long, that the next keeps writers out
     has_run_set = False  # since a server has last told its client the settings; the values may be the same
     settings: Settings
     if not TYPE_CHECKING:

@@ -50,6 +50,12 @@ def decode_part(data: bytes) -> Part:
     return Part(since, holder, hash_slots, flags, data[_PART.size : middle], data[middle:])
 
 
+def ends_locking(outcome: int, part: bytes) -> bool:
+    """Whether a statement leaves out its further groups after this result of validate and lock. One that locks its
+    reads has got those locks although they are stale. It goes on, or it would have to run again for each group."""
+    return outcome > 0 or (outcome < 0 and not decode_part(part).flags & LOCKS_READS)
+
+
 class Read(IntEnum):
     """The kinds of request, with the meaning of their number and batch."""
 

@@ -137,8 +137,8 @@ class Router(Protocol):
         earlier. Setting it ends the watch. It neither blocks nor raises."""
 
     def validate_and_lock(self, work: WorkByGroup, step: Step) -> int:
-        """Calls Participant.validate_and_lock() for each part, in ascending order of groups. Returns the first result
-        that is not 0, or 0."""
+        """Calls Participant.validate_and_lock() for each part, in ascending order of groups, until one
+        ends_locking(). Returns the last result that is not 0, or 0."""
 
     def lock(self, work: WorkByGroup, granted: set[int]) -> int:
         """Calls Participant.lock() for each part, the root's first, and adds the groups that have granted their locks

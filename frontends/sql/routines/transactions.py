@@ -40,7 +40,7 @@ def end_transaction(frame: Frame, *, commits: bool, is_chained: bool) -> None:
     session = frame.session
     transaction, _ = session.transaction_state.current()
     isolation, read_only = session.isolation, session.transaction_state.is_read_only
-    if transaction.is_holding:  # the level is that of a repeated definition, and not the user's choice
+    if transaction.is_holding:  # the level is that of a repeated block, and not the user's choice
         isolation = session.settings.default_isolation
     _complete_loops(frame)
     with session.outside_routines():

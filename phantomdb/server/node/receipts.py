@@ -162,7 +162,7 @@ class Receipts:
         """Runs the call, and again while its deferred commit meets a conflict."""
         session, count, check = self._session, self._session.backend.count, thread.check
         attempt, settings = partial(self._attempt, work, failed), session.settings.snapshot()
-        session.commits = self
+        session.commits, session.has_row_work = self, False
         with session.attempts() as attempts:
             try:
                 return attempt()
@@ -172,7 +172,8 @@ class Receipts:
                 # The waits lie between its statements. `work` may have set `within`.
                 limit = Cancellation(settings.statement_timeout_s, session.within)
                 tries, session.is_repeated = Tries(RETRY_TIMEOUT_S, settings.lock_timeout_s), True
-                again = partial(tries.repeat, attempt, partial(self._undo, attempts.drop, settings), after=conflict)
+                undo = partial(self._undo, tries, attempts.drop, settings)
+                again = partial(tries.repeat, attempt, undo, after=conflict)
                 thread.check = limit.check
                 try:
                     return session.backend.repeat(session, count, again)
@@ -185,12 +186,13 @@ class Receipts:
                     session.settings.restore(settings)
 
     def _undo(
-        self, drop_attempt: Callable[[], None], settings: SettingsSnapshot, conflict: RetryableConflict
+        self, tries: Tries, drop_attempt: Callable[[], None], settings: SettingsSnapshot, conflict: RetryableConflict
     ) -> KeyTransaction:
         """Returns an ended transaction that waits in the session's name, since that of a direct run has no holder."""
         if conflict is not self._conflict:
             raise conflict
         drop_attempt()
+        self._session.has_row_work |= tries.is_starving
         if self._session.settings.snapshot() != settings:  # the session has taken its deferred commit for done
             self._session.settings.restore(settings)
         probe = self._session.probe()
