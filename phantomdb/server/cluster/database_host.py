@@ -291,12 +291,17 @@ class DatabaseHost(ServedDatabase, Host):
         if not self._addresses.client:
             raise InvalidArgument("this server has no --node-port, so no other node can join it")
         self._require_sound()
-        require_peer(self._addresses.peer, self._listened_peer)
-        with self._changed:
-            is_first, self._is_moving = not self._is_moving, True
-        if is_first:
-            threading.Thread(target=self.move, args=(self._become_first,), name="phantomdb-move", daemon=True).start()
+        self._begin_becoming_first()
         raise NotLeader("this server is becoming the first node of its cluster; try again")
+
+    def _begin_becoming_first(self) -> None:
+        """Only one of several invitations tests the port, which the others would find taken by this very node."""
+        with self._changed:
+            if self._is_moving or self.member is not None:
+                return
+            require_peer(self._addresses.peer, self._listened_peer)
+            self._is_moving = True
+        threading.Thread(target=self.move, args=(self._become_first,), name="phantomdb-move", daemon=True).start()
 
     def _asked_by_node(self, asker: int, data: bytes) -> None:
         """End this standalone server if the asker's cluster has a node at both of its addresses."""

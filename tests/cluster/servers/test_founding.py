@@ -6,14 +6,14 @@ import shutil
 import socket
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from pathlib import Path
 from unittest import mock
 
 import pytest
 
 import phantomdb
-from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.protocol.questions import nodes_at
 from phantomdb.server.cluster.founding import Founding
 from phantomdb.server.listening import listen
@@ -80,3 +80,16 @@ def test_the_first_node_waits_for_all_to_say_that_they_are_new(listeners: list[s
 def test_an_advertised_name_that_cannot_serve_is_refused(tmp_path: Path, name: str) -> None:
     with pytest.raises(InvalidArgument, match="--advertise"):
         serve(tmp_path, "127.0.0.1", 0, ServerOptions(), node_port=0, advertise=name)
+
+
+def test_a_second_invitation_does_not_stumble_over_the_port_that_the_first_has_opened(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with closing(Nearby(tmp_path)) as node:
+        probe = mock.Mock(side_effect=[None, InvalidArgument("that is not free")])
+        monkeypatch.setattr("phantomdb.server.cluster.database_host.require_peer", probe)
+        with node.host.serving():  # which holds up the move
+            for _ in range(2):
+                with pytest.raises(NotLeader, match="becoming the first node"):
+                    node.host.asked("invite", [])
+        eventually(lambda: status(node))
