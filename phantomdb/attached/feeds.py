@@ -15,6 +15,7 @@ from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, GroupUnavailable, NotLeader, PhantomError
 from phantomdb.core.storage.feed import WAIT_MS, Feed, Wanted, open_feed
+from phantomdb.core.storage.sharding.feed import ShardedFeed
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink
@@ -60,7 +61,7 @@ class _Served:
         count = size = 0
         try:
             while count < CHANGES_MAX and size < BYTES_MAX:
-                if (batch := self.cursor.next_batch()) is None:
+                if (batch := self._next_at_hand() if batches else self.cursor.next_batch()) is None:
                     return batches, self.cursor.position_ts
                 batches.append(batch)
                 count += len(batch[1])
@@ -70,6 +71,11 @@ class _Served:
                 raise
             self._error = error
         return batches, batches[-1][0]
+
+    def _next_at_hand(self) -> Batch | None:
+        """Beside a steady writer each further round would bring more, and the answer would wait until it is full."""
+        cursor = self.cursor
+        return cursor.next_batch(begins_round=False) if isinstance(cursor, ShardedFeed) else cursor.next_batch()
 
     def _stand_at(self, timestamp: int) -> None:
         before, self._behind = self._behind, None

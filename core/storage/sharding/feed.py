@@ -113,7 +113,7 @@ class ShardedFeed:
         """Ends wait(), because this node has a newer snapshot. Thread-safe."""
         self._changed.set()
 
-    def next_batch(self) -> Commit | None:
+    def next_batch(self, *, begins_round: bool = True) -> Commit | None:
         if (own := self._own) is not None:
             commit = own.next_batch()
             if self._routing() is None:  # asked afterwards: a rule comes before what it shards
@@ -124,7 +124,7 @@ class ShardedFeed:
         if self._is_closed:
             raise DatabaseClosed("the feed is closed")
         commit = self._next_of_round()
-        if commit is None:
+        if commit is None and begins_round:
             self._begin_round()
             commit = self._next_of_round()
         return commit
