@@ -2,11 +2,14 @@
 
 An attempt that is dropped keeps its locks while the statement is repeated, so a statement that has waited for a row
 does not lose its turn. When the statement ends, it holds what its last attempt has taken, and no more.
+
+A change that others have outrun has locked nothing, since its intents are granted all or none. If it is large, it
+*reserves* the rows that it would have written, so that its next attempt cannot be outrun there.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterable
 from typing import TYPE_CHECKING, Protocol, Self
 
 from phantomdb.core._ext.rows.work_limit import require_thread
@@ -46,6 +49,7 @@ class Repetition:
         self._sequence_values = session.sequence_values.copy()
         self._locks: list[HeldLock] = []
         self._dropped_locks: dict[HeldLock, None] = {}
+        self._reserved: set[bytes] = set()
         self._taken: list[Callable[[], object]] = []  # each gives back one hold of an advisory lock
         self._dropped: list[Callable[[], object]] = []
         self._released: list[Hashable] = []
@@ -65,6 +69,8 @@ class Repetition:
             give_back()
         if self._dropped_locks and self._transaction is not None and self._transaction.is_open:
             self._transaction.holder.unlock(self._dropped_locks)
+        if self._reserved and self._transaction is not None and self._transaction.is_open:
+            self._transaction.holder.end_reservation(self._reserved)  # intents keep what the last attempt has written
 
     def drop(self) -> None:
         """Drops an attempt: the cursors and currval() return to where they were, and its locks are kept until the
@@ -80,6 +86,15 @@ class Repetition:
         self._released_before += self._released
         self._locks, self._taken, self._released = [], [], []
         require_thread()
+
+    def reserve(self, keys: Iterable[bytes]) -> None:
+        """Keeps other writers from the rows at these internal keys until the statement ends. Raises RetryableConflict
+        after a wait that is too long, or a deadlock."""
+        assert self._transaction is not None
+        new = set(keys) - self._reserved
+        self._reserved |= new
+        self._transaction.holder.reserve(new)
+        self._transaction.term.catch_up()
 
     def note_lock(self, lock: HeldLock, *, is_new: bool) -> None:
         """The attempt has taken a lock for its transaction. `is_new`: the transaction did not hold it."""

@@ -1,8 +1,8 @@
-"""A change outside a transaction ends although others write its rows all the time: after a conflict they wait."""
+"""A large change ends although others write its rows all the time: after a conflict they wait."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any
 
@@ -16,6 +16,7 @@ from phantomdb.core.query.result import Result
 from phantomdb.core.query.rows import executor
 from phantomdb.core.query.sessions import runner
 from phantomdb.core.storage import transactions
+from phantomdb.core.storage.locks import holder
 from tests.support.query.fragments import Twins, twins_of
 
 pytestmark = pytest.mark.slow
@@ -73,7 +74,7 @@ def require_end(db: phantomdb.Database, text: str, *, attempts: int, is_delegate
         rival = Rival(db, monkeypatch)
         db.sql(text)
     assert (rival.attempts, rival.commits, rival.delegated) == (attempts, (attempts - 1) * TENANTS, is_delegated)
-    left = (0, None, None) if text.startswith("DELETE") else (ROWS, ROWS, rival.commits)
+    left = (0, None, None) if "DELETE" in text else (ROWS, ROWS, rival.commits)
     assert db.sql("SELECT count(*), sum(n), sum(hits) FROM page").fetchall() == [left]
 
 
@@ -101,3 +102,98 @@ def test_a_smaller_change_keeps_writers_out_once_it_starves(
     monkeypatch.setattr(transactions, "STARVING_S", 0.0)
     for db in (twins.sharded, twins.whole):
         require_end(db, text, attempts=attempts)
+
+
+# ---------------------------------------------------------------- after BEGIN, at READ COMMITTED
+
+MERGE = "MERGE INTO page USING page o ON (page.tenant, page.id) = (o.tenant, o.id) WHEN MATCHED THEN UPDATE SET n = 1"
+UPSERT = "INSERT INTO page SELECT * FROM page ON CONFLICT (tenant, id) DO UPDATE SET n = page.n + 1"
+
+
+@pytest.fixture(params=["sharded", "whole"])
+def db(request: pytest.FixtureRequest, twins: Twins, monkeypatch: pytest.MonkeyPatch) -> phantomdb.Database:
+    monkeypatch.setattr(runner, "LARGE_WRITES", ROWS)
+    monkeypatch.setattr(holder, "RESERVED_AT_ONCE", ROWS // 3)
+    twins.sql("CREATE INDEX ON page (n)")
+    found: phantomdb.Database = getattr(twins, request.param)
+    return found
+
+
+def begun(db: phantomdb.Database) -> Callable[[str], Any]:
+    """Runs statements in an open transaction of its own, which waits for nobody."""
+    execute: Callable[[str], Any] = db.session().frontend("sql").execute
+    execute("SET lock_timeout = 1")
+    execute("BEGIN ISOLATION LEVEL READ COMMITTED")
+    return execute
+
+
+def locked_ids(db: phantomdb.Database) -> set[int]:
+    other = begun(db)
+    free = {number for (number,) in other("SELECT id FROM page FOR SHARE SKIP LOCKED").fetchall()}
+    other("ROLLBACK")
+    return set(range(ROWS)) - free
+
+
+def after_first_attempt(monkeypatch: pytest.MonkeyPatch, act: Callable[[], object]) -> None:
+    change = Executor.change
+
+    def changed(*given: Any, **named: Any) -> Result:
+        monkeypatch.setattr(Executor, "change", change)
+        result = change(*given, **named)
+        act()
+        return result
+
+    monkeypatch.setattr(Executor, "change", changed)
+
+
+@pytest.mark.parametrize("text", [UPDATE, "DELETE FROM page", MERGE, UPSERT])
+def test_a_large_change_in_a_transaction_is_outrun_only_once(db: phantomdb.Database, text: str) -> None:
+    require_end(db, f"BEGIN ISOLATION LEVEL READ COMMITTED; {text}; COMMIT", attempts=2)
+
+
+def test_a_smaller_change_reserves_its_rows_once_it_has_written_much_in_vain(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(runner, "LARGE_WRITES", 3 * ROWS)
+    db.sql("DROP INDEX page_n_idx")
+    require_end(db, f"BEGIN ISOLATION LEVEL READ COMMITTED; {UPDATE}; COMMIT", attempts=4)
+
+
+def test_it_keeps_only_the_rows_of_its_last_attempt(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+    own = begun(db)
+    own("SELECT FROM page WHERE id = 0 FOR NO KEY UPDATE")
+    own("SAVEPOINT s")
+    after_first_attempt(monkeypatch, lambda: db.sql("UPDATE page SET hits = 1 WHERE id BETWEEN 1 AND 9"))
+    assert own(f"{UPDATE} WHERE hits = 0").row_count == ROWS - 9
+    assert locked_ids(db) == {0, *range(10, ROWS)}
+    own("ROLLBACK TO s")
+    assert locked_ids(db) == {0}
+
+
+def test_it_keeps_a_reserved_row_that_its_last_attempt_only_locks(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    own = begun(db)
+    after_first_attempt(monkeypatch, lambda: db.sql("UPDATE page SET hits = 1 WHERE id < 9"))
+    assert own(f"{UPSERT} WHERE page.hits = 0").row_count == ROWS - 9
+    assert locked_ids(db) == set(range(ROWS))
+
+
+def test_it_gives_its_rows_back_if_it_waits_too_long_for_one(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    own, other, reserve = begun(db), begun(db), holder.LockHolder._reserve
+
+    def reserve_too_late(*given: Any) -> None:
+        monkeypatch.setattr(holder.LockHolder, "_reserve", reserve)
+        other("UPDATE page SET hits = 1 WHERE id = 207")
+        reserve(*given)
+
+    own("SAVEPOINT s")
+    after_first_attempt(monkeypatch, lambda: db.sql("UPDATE page SET hits = 1 WHERE id = 1"))
+    monkeypatch.setattr(holder.LockHolder, "_reserve", reserve_too_late)
+    with pytest.raises(RetryableConflict) as raised:
+        own(UPDATE)
+    assert raised.value.sqlstate == "55P03"
+    own("ROLLBACK TO s")
+    assert locked_ids(db) == {207}

@@ -8,7 +8,8 @@ Each of them starts again after a wait for a lock on a table (_run_behind_locks)
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import sys
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
@@ -18,6 +19,8 @@ from phantomdb.core import context
 from phantomdb.core._ext.rows.call_checks import enforcing
 from phantomdb.core._ext.rows.work_limit import is_inline, require_thread
 from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import IntegrityViolation, QueryError, ReadOnlyTransaction
 from phantomdb.core.query.repetition import Repetition, StaleRows
@@ -58,6 +61,14 @@ def is_large(transaction: KeyTransaction) -> bool:
     """Whether the transaction writes so much that it should keep writers out if it has to run again."""
     core = transaction.core
     return core.write_count >= LARGE_WRITES or (core.routed is not None and core.routed.delegated is not None)
+
+
+def _of_rows(keys: Sequence[bytes], catalog: Catalog) -> list[bytes]:
+    """Those internal keys that belong to rows. Whoever changes an index entry also writes its row."""
+    size = 1 + ID_BYTES
+    areas = {key[:size] for key in keys if key[0] == ROWS_PREFIX}
+    tables = {area for area in areas if isinstance(catalog.get(int.from_bytes(area[1:])), Table)}
+    return [key for key in keys if key[:size] in tables]
 
 
 class StatementRunner:
@@ -141,10 +152,11 @@ class StatementRunner:
 
     def run_pessimistic(self, work: Work[T], rows: RowTransaction) -> T:
         """Runs a statement, and then validates its reads and locks its writes. At "read committed" the statement is
-        repeated on a newer snapshot until nothing that it read has changed."""
+        repeated on a newer snapshot until nothing that it read has changed. Once it has written much in vain, it
+        reserves its rows, unless a neighbour is open, for which it must not wait."""
         session, call_stack, transaction = self._session, self._call_stack, rows.transaction
         with Repetition(session, transaction if transaction.renews else None) as repetition:
-            mark, repeats = self._mark(rows), 0
+            mark, repeats, in_vain = self._mark(rows), 0, 0
             call_stack.forget_locks()
             while True:
                 call_stack.is_enclosed, call_stack.is_behind_lock = True, False
@@ -165,12 +177,18 @@ class StatementRunner:
                         raise
                 finally:
                     call_stack.is_enclosed = False
+                refused: Sequence[bytes] = ()
                 if call_stack.is_behind_lock and repeats < MAX_REPEATS:
                     repeats += 1
                 elif not repetition.is_stale and (not session.identity.may_write or transaction.validate_and_lock()):
                     return result  # a reader locks nothing
+                elif not repetition.is_stale and not transaction.is_holding:
+                    refused = transaction.holder.unvalidated(sys.maxsize)
+                    in_vain += len(refused)
                 self._restore(rows, mark)
                 definitions.set_catalog(session, rows, self._state.catalog_after_undo(rows, mark.catalog))
+                if refused and in_vain >= LARGE_WRITES and not transaction.holder.neighbours():
+                    repetition.reserve(_of_rows(refused, rows.catalog))
                 if call_stack.is_behind_lock:
                     transaction.term.catch_up()
                 transaction.core.renew()

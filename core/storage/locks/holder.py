@@ -14,7 +14,7 @@ is sure to be in vain: its connection may move between threads, and its program 
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from functools import cache
 from importlib import import_module
@@ -26,7 +26,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, RowMode, Target
 from phantomdb.core.storage.locks.table import Watchable, is_timeout, serials
-from phantomdb.core.support.stopping import thread
+from phantomdb.core.support.stopping import check, thread
 
 RowLock = tuple[bytes, RowMode]  # with an internal key
 HeldLock = RowLock | tuple[Target, Mode]
@@ -35,6 +35,7 @@ TURN_KEYS = 4  # of a statement's writes, among which it looks for the key that 
 # Giving back the intents of a refused statement wakes the transaction's waiters. Two in a deadlock would wake each
 # other for ever, so at one refusal of this many the intents are kept, and the cycle shows.
 REFUSALS_PER_KEPT_INTENTS = 16
+RESERVED_AT_ONCE = 2000  # keys in one request to other nodes
 _OF_WRITES = Mode(RowMode.NO_KEY_UPDATE)  # the mode of a writer's turn
 
 
@@ -167,9 +168,8 @@ class LockHolder(HolderFields):
     def wait_for_writer(self, number: int, timeout_s: float) -> None:
         """Waits for the transaction that keeps the running statement from locking its writes."""
         remote = self.core.routed
-        keeps_intents = remote is not None and (remote.refusals + 1) % REFUSALS_PER_KEPT_INTENTS == 0
-        if remote is not None and remote.is_partial and not keeps_intents and self._may_give_back():
-            self._give_back([], remote.marks_here, step=remote.step)  # on one server it would have nothing, either
+        if remote is not None and (remote.refusals + 1) % REFUSALS_PER_KEPT_INTENTS:
+            self._give_back_partial()
         wanted = self._wanted_of(number)
         if self.turn != wanted:
             self.leave_turn()
@@ -179,6 +179,49 @@ class LockHolder(HolderFields):
         is_kept = self.turn is None and (("turn", wanted), _OF_WRITES) in self.held
         self.turn = None if is_kept else wanted
         self._wait_in_turn(number, wanted, _OF_WRITES, timeout_s)
+
+    def _give_back_partial(self) -> None:
+        """Gives back the intents that some groups have granted to a refused statement. On one server it has none."""
+        remote = self.core.routed
+        if remote is not None and remote.is_partial and self._may_give_back():
+            self._give_back([], remote.marks_here, step=remote.step)
+
+    def reserve(self, keys: Iterable[bytes]) -> None:
+        """Keeps other writers from internal keys until end_reservation(), and waits for those that hold one. It goes in
+        the order of the keys, so two statements that reserve the same rows cannot deadlock.
+
+        These locks are not among its `rows`. So a statement that asks for one of them takes it anew, and keeps it."""
+        self._give_back_partial()
+        self.leave_turn()
+        for locks in self._reservations(keys):
+            check()
+            self._reserve(locks)
+
+    def end_reservation(self, keys: Iterable[bytes]) -> None:
+        for locks in self._reservations(keys):
+            self._give_back(locks)
+
+    def _reservations(self, keys: Iterable[bytes]) -> Iterator[list[RowLock]]:
+        mode, ordered = RowMode.NO_KEY_UPDATE, sorted(keys)
+        for start in range(0, len(ordered), RESERVED_AT_ONCE):
+            part = ordered[start : start + RESERVED_AT_ONCE]
+            if locks := [(key, mode) for key in part if not self.holds_row(key, mode)]:
+                yield locks
+
+    def _reserve(self, locks: list[RowLock]) -> None:
+        core, routing, number = self.core, self.core.engine.routing, self.enter()
+        refused_by = None if routing is None else routing.lock_keys(core, number, locks, in_all_groups=False)
+        if refused_by is None:
+            lock_key = _intents_side(core).lock_key
+            for key, mode in locks:
+                if lock_key(core, number, key, mode):
+                    self._lock_in_engine(key, mode, self.patience_s, False)
+        elif refused_by and len(locks) == 1:
+            self._lock_in_engine(*locks[0], self.patience_s, False)
+        elif refused_by:
+            self._give_back(locks)  # other groups may have granted later keys
+            self._reserve(locks[: len(locks) // 2])
+            self._reserve(locks[len(locks) // 2 :])
 
     def _wait_in_turn(self, number: int, key: bytes, mode: Mode, timeout_s: float) -> None:
         if not self._holds_key(key):  # or the queue may be waiting for this transaction
@@ -198,12 +241,13 @@ class LockHolder(HolderFields):
 
     def _wanted_of(self, number: int) -> bytes | None:
         """Returns a key that the running statement writes and that the transaction `number` holds, or None."""
-        return next((key for key in self._unvalidated() if self.core.engine.holder(key, self.number) == number), None)
+        return next((key for key in self.unvalidated() if self.core.engine.holder(key, self.number) == number), None)
 
-    def _unvalidated(self) -> list[bytes]:
+    def unvalidated(self, limit: int = TURN_KEYS) -> list[bytes]:
+        """The first internal keys that the running statement has written; none if its writes have spilled."""
         from phantomdb.core._ext.storage.transactions.unvalidated import unvalidated_keys  # only needed after a wait
 
-        return unvalidated_keys(self.core, TURN_KEYS)
+        return unvalidated_keys(self.core, limit)
 
     def forget_reads(self) -> None:
         """Forgets what a failed statement has read, so that the next one does not lock it."""
@@ -215,7 +259,7 @@ class LockHolder(HolderFields):
 
     def check_turn(self) -> None:
         """Leaves the turn if the repeated statement does not write its key after all."""
-        if self.turn is not None and self.turn not in self._unvalidated():
+        if self.turn is not None and self.turn not in self.unvalidated():
             self.leave_turn()
 
     def leave_turn(self) -> None:
@@ -227,7 +271,7 @@ class LockHolder(HolderFields):
     def note_obstacle(self, number: int) -> None:
         """Notes whom to wait for, before a fast statement is undone because the transaction `number` is in its way."""
         if not thread.may_wait and isinstance(self.table, Watchable):
-            keys = self._unvalidated()  # the key only names a queue, so a worker need not ask about a single one
+            keys = self.unvalidated()  # the key only names a queue, so a worker need not ask about a single one
             key = keys[0] if len(keys) == 1 else self._wanted_of(number)
             self.obstacle = Obstacle(self.table, key or b"%d" % number, number)
 
