@@ -10,12 +10,14 @@ from __future__ import annotations
 import math
 import re
 import struct
+from collections.abc import Callable
 from decimal import ROUND_HALF_UP, Context, Decimal, DivisionByZero, InvalidOperation, Overflow
 
 from phantomdb.core._ext.kernels.numerics import (
     DIGITS_AFTER_POINT_MAX,
     DIGITS_BEFORE_POINT_MAX,
     KERNELS,
+    NumericSource,
     int_in_range,
     number_in_text,
 )
@@ -102,8 +104,10 @@ def read_digits(text: str) -> Decimal:
 
 
 def read_numeric(text: str) -> Decimal:
-    value: Decimal = KERNELS["numeric"](number_in_text(text))
-    return value
+    return _numeric_of_text(text)
+
+
+_numeric_of_text: Callable[[str], Decimal] = NumericSource(number_in_text, KERNELS["numeric"])
 
 
 def int_from_float(value: float, bits: int) -> int:

@@ -176,11 +176,11 @@ class Regdictionary(_BuiltInName):
         catalog: Any = now.catalog if value == UNACCENT else None
         if catalog is None or (database := catalog.database(now.database)) is None:
             return value
-        from phantomdb.core.catalog.extensions import schemas_of_extensions
         from phantomdb.core.functions.text.quoting import quote_ident
 
-        schema = schemas_of_extensions(catalog, database.id).get(UNACCENT, "pg_catalog")
-        return value if schema in ("pg_catalog", *now.search_path) else f"{quote_ident(schema)}.{value}"
+        extension = catalog.extensions(database.id).get(UNACCENT)
+        schema = extension and catalog.get(extension.schema)  # pg_catalog is not stored
+        return value if schema is None or schema.name in now.search_path else f"{quote_ident(schema.name)}.{value}"
 
     def cast_to(self, target: Type) -> Cast | None:
         """The cast to text gives the name alone, since an index may have it."""

@@ -19,6 +19,7 @@ from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement
 if TYPE_CHECKING:
     from phantomdb.core.plans import plan
     from phantomdb.core.plans.builder import Builder
+    from phantomdb.core.values import Value
     from phantomdb.frontends.sql.base_session import BaseSqlSession
 
 _OF_STATEMENT, _OF_EXPRESSION = 0, 2  # the parser's modes
@@ -27,7 +28,7 @@ _OF_STATEMENT, _OF_EXPRESSION = 0, 2  # the parser's modes
 class _Declared(Variables):
     def __init__(self, builder: Builder, body: Body) -> None:
         self._builder = builder
-        self._values: dict[str, object] = {
+        self._values: dict[str, Value] = {
             name: None for datum in body.datums for _, name in _members(datum, {"refname"})
         }
         declared = [one for of_block in body.declarations.values() for one in of_block]
@@ -75,6 +76,6 @@ def _members(tree: object, names: set[str]) -> Iterator[tuple[str, Any]]:
         yield from [(name, value)] if name in names else _members(value, names)
 
 
-def _constant(expression: str) -> object:
+def _constant(expression: str) -> Value:
     lifted = sql_text.lift(expression)
     return lifted[1][0] if lifted is not None and len(lifted[1]) == 1 else None
