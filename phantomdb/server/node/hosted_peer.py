@@ -87,7 +87,7 @@ class HostedPeer(WirePeer):
         """Lets a request that has got no answer wait for a row or a grant. Returns False if it needs a thread. The
         caller holds the mutex."""
         self._host.note_request(True)  # a cancellation may come before a thread has taken the request
-        self._is_busy = self._host.is_settled and self._dispatcher.wait(data)
+        self._is_busy = self._host.may_run_inline(after_waiting=True) and self._dispatcher.wait(data)
         return self._is_busy
 
     def announce_stop(self) -> None:

@@ -60,7 +60,7 @@ class NodeHost:
         self._server, self._client, self._line, self._dispatcher, self._tls = server, client, line, dispatcher, tls
         self.is_exposed = client.origin.is_remote and tls.cipher is None
         self.file_bytes_max = server.admission.options.file_bytes_max
-        self._keys = server.admission.keys
+        self._keys, self._is_replica = server.admission.keys, server.database.store.replica is not None
         self._generation = -1  # of the keys when the caller was last known
         self._session: Session | None = None
         self._running: Cancellation | None = None
@@ -254,13 +254,12 @@ class NodeHost:
         """Returns those of the open transaction."""
         return None if self._session is None else self._session.transaction_state.rows
 
-    @property
-    def is_settled(self) -> bool:
-        """Whether the caller's key and the session's term are as they were at its last request."""
-        return self._generation == self._keys.generation and self._has_term and self.ending is None
-
-    def may_run_inline(self) -> bool:
-        return self.is_settled and self._dispatcher.is_current()
+    def may_run_inline(self, *, after_waiting: bool = False) -> bool:
+        """Whether the caller's key and the session's term are as they were at its last request, and this node is
+        current. `after_waiting`: the dispatcher may yet see to the latter."""
+        if self._generation != self._keys.generation or not self._has_term or self.ending is not None:
+            return False
+        return after_waiting or not self._is_replica or self._dispatcher.is_current()
 
     def begin(self, start: Callable[[], object] | None = None) -> None:
         self._client.set_in_transaction(True)
