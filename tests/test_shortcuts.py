@@ -167,7 +167,9 @@ def test_fast_calls_count_nothing_and_a_server_counts_what_needs_a_thread() -> N
         for call in fast_calls(filled(db)):
             assert missed(db, call) == {}
         assert missed(db, lambda: db.sql("SELECT max(name) FROM ware")) == {}
-        assert missed(db, lambda: db.sql("SELECT name ~ 'u' FROM ware")) == {"server_statement": 1}
+        assert missed(db, lambda: db.sql("SELECT max(name) OVER (ROWS 1 PRECEDING) FROM ware")) == {
+            "server_statement": 1
+        }
 
 
 @pytest.mark.slow
