@@ -158,15 +158,13 @@ class FastCalls:
     def _control(self, text: str) -> Wire | None:
         """BEGIN, and the end of a transaction that has changed nothing."""
         session = self._calls.session
+        state = session.transaction_state
         if (
             self._calls.inner is not None
-            or session.transaction_state.is_failed
-            or session.transaction_state.after_commit
-            or (session.transaction_state.rows is None) != (text == "BEGIN")
-            or (
-                session.transaction_state.rows is not None
-                and session.transaction_state.rows.transaction.core.write_count
-            )
+            or state.is_failed
+            or state.after_commit
+            or (state.rows is None) != (text == "BEGIN")
+            or (state.rows is not None and not _may_end_inline(state.rows.transaction))
         ):
             return None
         self._calls.client.set_in_transaction(True)  # if it raises, the general path refuses BEGIN
@@ -222,19 +220,15 @@ class FastCalls:
 
     def _commit(self, _number: object) -> Wire | None:
         """Commits only a transaction that has changed nothing, and has no code to run afterwards."""
-        if self._has_changed() or self._session.transaction_state.after_commit:
+        if not _may_end_inline(self._calls.transaction) or self._session.transaction_state.after_commit:
             return None
         return self._ended(self._calls.call_commit())
 
     def _rollback(self, _number: object) -> Wire | None:
-        return None if self._has_changed() else self._ended(self._calls.call_rollback())
+        return self._ended(self._calls.call_rollback()) if _may_end_inline(self._calls.transaction) else None
 
     def _mark(self, _number: object) -> Wire | None:
         return None if self._calls.inner is None else self._calls.call_mark().wire()
-
-    def _has_changed(self) -> bool:
-        transaction = self._calls.transaction
-        return transaction is None or transaction.core.write_count > 0 or transaction.core.routed is not None
 
     def _ended(self, answer: Done) -> Wire:
         """The part of after_call() that the end of a transaction by a call can change."""
@@ -244,3 +238,8 @@ class FastCalls:
         self._calls.client.set_in_transaction(is_inside)
         self._session = self._dispatcher.session = self._calls.session
         return Done.status, answer.value
+
+
+def _may_end_inline(transaction: KeyTransaction | None) -> bool:
+    """Whether it has changed nothing, and has no lock at another node: those must be free when its end is answered."""
+    return transaction is not None and not transaction.core.write_count and transaction.holder.ends_without_request

@@ -10,6 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from phantomdb.client.database import RemoteDatabase
+from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.core.errors import RetryableConflict
 from tests.support.cluster.lock_clients import AT_THEIR_ROWS, Clients, NodeClient
@@ -150,7 +151,17 @@ def test_a_savepoint_gives_back_the_writes_after_it_and_no_others(one: NodeClien
 
 
 @pytest.mark.parametrize("end", ["COMMIT", "ROLLBACK"])
-def test_a_row_is_free_at_every_node_once_its_holder_has_ended(client: Clients, end: str) -> None:
+def test_a_row_is_free_at_every_node_once_its_holder_has_ended(
+    client: Clients, end: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Releases are late here, so that an answer which does not wait for its own comes first."""
+    release = Coordinator.release
+
+    async def release_late(self: Coordinator, *arguments: Any, **named: Any) -> bool:
+        await self._tasks.sleep(0.05)
+        return await release(self, *arguments, **named)
+
+    monkeypatch.setattr(Coordinator, "release", release_late)
     clients = client(), client(), client()
     for one in clients * 3:
         one("BEGIN", ROW + "UPDATE NOWAIT", "LOCK note NOWAIT", end)
