@@ -52,8 +52,8 @@ def lead(cluster: Cluster, number: int) -> None:
     eventually(lambda: all(node.host.member.node.raft.leader == number for node in cluster.nodes.values()))
 
 
-def temporary_ids(cluster: Cluster) -> list[int]:
-    return left_ids(cluster.nodes[2].host.database.queries.tables)
+def temporary_ids(cluster: Cluster, node: int = 2) -> set[int]:
+    return set(left_ids(cluster.nodes[node].host.database.queries.tables))
 
 
 def test_a_transaction_fails_with_40001_and_its_session_goes_on(cluster: Cluster, connect: Connect) -> None:
@@ -277,7 +277,7 @@ def test_a_change_outside_a_transaction_does_not_commit_after_its_term(cluster: 
 def test_temporary_tables_stay_and_those_of_lost_sessions_go(
     cluster: Cluster, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    eventually(lambda: not temporary_ids(cluster))
+    earlier = temporary_ids(cluster)  # a session that ends while the leader changes leaves its tables for GRACE_S
     idle, busy = connect(), connect()
     with cluster.connect(3) as db, cluster.connect(1) as lost:
         for run in (idle.execute, busy.execute, db.sql):
@@ -285,9 +285,9 @@ def test_temporary_tables_stay_and_those_of_lost_sessions_go(
                 run(text)
         busy.execute("BEGIN")
         busy.execute("INSERT INTO mine VALUES (-1)")
-        kept = left_ids(cluster.nodes[3].host.database.queries.tables)
+        kept = temporary_ids(cluster, 3) - earlier
         lost.sql(MINE)
-        eventually(lambda: len(temporary_ids(cluster)) > len(kept))
+        eventually(lambda: temporary_ids(cluster) - earlier > kept)
         keeper = cluster.nodes[2].host.member.temporary_tables
         lead(cluster, 2)
         sessions = cluster.nodes[3].host.database.queries.shared(Backends).all

@@ -9,11 +9,14 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.attached import feeds
+from phantomdb.attached.messages import Handlers, call_of, result_of
 from phantomdb.core.backups.point_in_time import restore_as_of
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import FeedLost, FileAlreadyExists, SnapshotTooOld
 from phantomdb.core.storage.feed import Feed, open_feed
 from phantomdb.core.storage.sharding import changes
+from phantomdb.core.storage.sharding.feed import ShardedFeed
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.tables import old_rows
 from phantomdb.core.tables.changes import watch_rows
@@ -100,6 +103,25 @@ def test_a_commit_that_is_finished_late_keeps_its_place(
     db.sql("INSERT INTO account SELECT n, 0, '' FROM generate_series(1, 20) n")
     with closing(open_feed(db.store, ROWS_PREFIX, start)) as feed:
         assert [len(writes) for _, writes in drained(feed)] == [20] + [1] * 20
+
+
+def test_a_worker_gets_its_answer_beside_a_steady_writer(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Here each round of the groups finds a new commit. The answer must not wait until it is full."""
+
+    def write_and_begin(feed: ShardedFeed) -> None:
+        db.sql("INSERT INTO account SELECT count(*) FROM account")
+        begin_round(feed)
+
+    db.sql(SETUP)
+    begin_round, handlers = ShardedFeed._begin_round, Handlers()
+    monkeypatch.setattr(ShardedFeed, "_begin_round", write_and_begin)
+    monkeypatch.setattr(feeds, "CHANGES_MAX", 10)
+    with closing(feeds.ServedFeeds(db.store, handlers, lambda *_: None)):
+        result_of(feeds.OPEN, handlers.answer(call_of(feeds.OPEN, (1, ROWS_PREFIX, None, 1 << 20))))
+        answers = [result_of(feeds.FETCH, handlers.answer(call_of(feeds.FETCH, (1, 0)))) for _ in range(3)]
+    assert [len(batches) for batches, _ in answers] == [1, 1, 1]
 
 
 def test_a_truncation_comes_once_and_spares_what_follows_it(db: phantomdb.Database) -> None:
