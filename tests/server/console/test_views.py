@@ -100,7 +100,7 @@ def saved(browser: Browser, files: Path, name: str, *, is_exact: bool = True) ->
     path = files / name
     click(browser, "Export")
     click(browser, {".csv": "Exact CSV" if is_exact else "CSV", ".json": "JSON"}[path.suffix], ".menu")
-    browser.wait(name, path.exists)
+    browser.wait(name, lambda: path.exists() and path.stat().st_size)  # Chromium first takes the name by an empty file
     text = path.read_text("utf-8")
     path.unlink()
     return text
