@@ -55,7 +55,7 @@ def test_a_worker_without_reports_is_detached_and_holds_no_versions(
     snapshot = first.kv.snapshot()
     one.db.kv.put(b"k", b"2")
     first.attached_store.link.report()
-    assert one.db.stats()["snapshots"] == 1
+    until(lambda: one.db.stats()["snapshots"] == 1)  # the first sweep may have one too
     monkeypatch.setattr(first.attached_store.link, "report", lambda: None)
     monkeypatch.setattr(messages, "IDLE_STALL_S", messages.REPORT_S)
     one.sessions[first].has_ended.wait()

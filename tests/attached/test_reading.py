@@ -135,7 +135,8 @@ def test_the_owner_refuses_a_past_that_the_workers_view_still_has(one: Owned, fi
     before = first.timestamp
     first.kv.put(b"k", b"2")
     first.attached_store.link.report()
-    one.db.store.control.collectable(0, 0)  # as a compaction begins
+    # As a compaction begins. The owner's first sweep may still have a snapshot, which would keep that past readable.
+    until(lambda: one.db.store.control.collectable(0, 0)[0] == [])
     with pytest.raises(SnapshotTooOld):
         first.kv.snapshot(before)
 

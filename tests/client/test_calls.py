@@ -45,6 +45,7 @@ from phantomdb.server.node.fast_calls import FastCalls
 from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.node.session_calls import SessionCalls
 from tests.support.server.served import shared_database
+from tests.support.waiting import until
 
 
 @pytest.fixture(params=["open", "connect"])
@@ -342,7 +343,7 @@ def test_cursors_that_are_dropped_hold_nothing(db: Any) -> None:
     for cursor in (numbers.find(), numbers.aggregate([{"$match": {}}]), db.kv.scan()):
         next(iter(cursor))
     del cursor
-    assert db.stats()["snapshots"] == 0
+    until(lambda: db.stats()["snapshots"] == 0)  # the first sweep may still have one
 
 
 def test_a_locked_key_makes_others_time_out(db: Any) -> None:

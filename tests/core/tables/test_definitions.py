@@ -15,6 +15,7 @@ from phantomdb.core.errors import RetryableConflict, SnapshotTooOld
 from phantomdb.core.errors.statements import UndefinedColumn, UndefinedTable
 from phantomdb.core.filesystems import MemoryFileSystem
 from tests.support.storage import disks
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
 
@@ -121,6 +122,7 @@ def test_as_of_before_the_retention_window_is_refused(items: phantomdb.Database)
     """No transaction holds the moment: it is told, and never answered with another catalog."""
     moment = items.timestamp
     items.sql("ALTER TABLE item ADD COLUMN b int")
+    until(lambda: items.stats()["snapshots"] == 0)  # the first sweep may still have one
     items.compact()
     with pytest.raises(SnapshotTooOld):
         items.sql(f"SELECT * FROM item AS OF SYSTEM TIME {moment}").fetchall()

@@ -20,7 +20,7 @@ from phantomdb.core.query.live import hub
 from phantomdb.core.tables import work
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.storage.documents import RowDocuments
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import PATIENCE_S, until
 
 pytestmark = pytest.mark.variants("sharded", "compacting")
 
@@ -413,9 +413,9 @@ def test_an_aggregation_that_is_closed_gives_its_snapshot_back(db: phantomdb.Dat
     found.insert_many([{"_id": i} for i in range(1000)])
     cursor = found.aggregate([{"$project": {"x": "$_id"}}])
     assert next(cursor) == {"_id": 0, "x": 0}
-    assert db.stats()["snapshots"] == 1
+    until(lambda: db.stats()["snapshots"] == 1)  # the first sweep may have one too
     cursor.close()
-    assert db.stats()["snapshots"] == 0
+    until(lambda: db.stats()["snapshots"] == 0)
 
 
 @pytest.mark.slow
