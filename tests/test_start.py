@@ -46,7 +46,7 @@ STATEMENT = {
     "core": "activity context frontends functions memory plans query tables types values version",
     "core._ext": "kernels plans rows sessions text values",
     "core._ext.kernels": "numerics",
-    "core._ext.plans": "gathering maps walks",
+    "core._ext.plans": "gathering walks",
     "core._ext.rows": """
         call_checks common_rows counters result_fields row_collectors row_expressions row_operators row_reader
         large_values rows_fields runs spilling undecoded work_limit writes""",
@@ -57,7 +57,7 @@ STATEMENT = {
     "core._ext.text": "deep_calls parse_trees sql_text",
     "core._ext.values": "document field_path giving_up json_order key_tuple key_values numeric objects record scalars",
     "core.activity": "backends history",
-    "core.catalog": """catalog codec dependencies extensions kinds newer objects resolved sequences signatures
+    "core.catalog": """catalog codec dependencies extensions kinds maps newer objects resolved sequences signatures
         storage""",
     "core.catalog.resolved": "holders",
     "core.errors": "statements",

@@ -2,7 +2,7 @@
 
     after = catalog.with_object(table)           catalog itself stays as it was
 
-A copy shares almost everything with the original. Relations (tables, views, sequences) and indexes, including
+A copy shares almost everything with the original (maps.py). Relations (tables, views, sequences) and indexes, including
 those of primary keys, share one name space in each schema, as in PostgreSQL. The catalog keeps that name space, and
 answers the two questions that arise before an object is dropped: which objects use it, and how.
 
@@ -24,8 +24,8 @@ from typing import Any, NamedTuple, TypeVar, cast
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.plans.maps import PersistentMap
 from phantomdb.core.catalog.kinds import KINDS, duplicate_error
+from phantomdb.core.catalog.maps import PersistentMap
 from phantomdb.core.catalog.objects import (
     DEFAULT_DATABASE,
     DEFAULT_SCHEMA,

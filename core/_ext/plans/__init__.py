@@ -1,1 +1,1 @@
-"""Passes over plans and definitions, and the map that holds the latter."""
+"""Passes over plans."""

@@ -18,12 +18,12 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
-from phantomdb.core._ext.plans.maps import PersistentMap
 from phantomdb.core.catalog import objects, resolved
 from phantomdb.core.catalog.catalog import Catalog, Mentions, Relation, container_of, relation_named
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.extensions import EXTENSIONS, extension_used_by, is_always_there
 from phantomdb.core.catalog.kinds import KINDS, describe
+from phantomdb.core.catalog.maps import PersistentMap
 from phantomdb.core.catalog.objects import (
     CatalogObject,
     Check,

@@ -14,8 +14,8 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from functools import cached_property
 from typing import Any, TypeVar
 
-from phantomdb.core._ext.plans.maps import PersistentMap
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.maps import PersistentMap
 from phantomdb.core.catalog.objects import Column, Domain, Partition, RoleDefinition, Schema, SchemaObject, Table, View
 from phantomdb.core.catalog.partitions import tree
 from phantomdb.core.catalog.system.members import Constraint, IndexEntry, Member, TriggerEntry

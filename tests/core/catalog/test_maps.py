@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.plans.maps import BUCKET_COUNT, PersistentMap
+from phantomdb.core.catalog.maps import BUCKET_COUNT, PersistentMap
 
 # Few buckets, so that they have several keys, and whole ones come and go.
 keys = st.integers(0, 3).map(lambda place: place * 7) | st.integers(0, 9).map(lambda turn: turn * BUCKET_COUNT)
