@@ -1,4 +1,4 @@
-# The fields that each direct run and each call of a routine reads; see session_fields.pyx.
+# The fields that each direct run reads; see session_fields.pyx.
 from ..rows.rows_fields cimport RowsFields
 from .statement_statistics cimport BackendFields
 
@@ -7,13 +7,12 @@ cdef class SettingsFields:
 
 cdef class TransactionFields:
     cdef public RowsFields rows
-    cdef public object transaction, stored_version
-    cdef public bint is_owned, is_read_only, is_failed, has_queried, is_admins
+    cdef public object stored_version
+    cdef public bint is_read_only, is_failed, has_queried, is_admins
 
 cdef class CallStackFields:
-    cdef public object statement_start
-    cdef public Py_ssize_t depth, writing_depth
-    cdef public bint is_enclosed, is_call_read_only
+    cdef public Py_ssize_t depth
+    cdef public bint is_enclosed
 
 cdef class SessionFields:
     cdef public SettingsFields _settings

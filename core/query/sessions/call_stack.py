@@ -11,7 +11,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import StatementTooComplex
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.earlier_view import EarlierView
+    from phantomdb.core.query.sessions.earlier_view import EarlierView, StatementStart
     from phantomdb.core.tables.row_triggers import Changes
 
 MAX_DEPTH = 1024  # of calls and triggers inside each other
@@ -26,11 +26,14 @@ class CallStack(CallStackFields):
         "ending_depth",
         "has_committed",
         "is_behind_lock",
+        "is_call_read_only",
         "isolation",
         "read_relations",
+        "statement_start",
         "transition",
         "trigger_depth",
         "volatile_steps",
+        "writing_depth",
     )
 
     def __init__(self) -> None:
@@ -40,7 +43,7 @@ class CallStack(CallStackFields):
         self.volatile_steps = 0  # see context.StepCounter
         self.is_call_read_only = False  # the transaction is read-only just for the time of a function
         self.writing_depth = 0  # how many of the running routines may change rows
-        self.statement_start = None  # None: STABLE functions see all that is written
+        self.statement_start: StatementStart | None = None  # None: STABLE functions see all that is written
         self.earlier_view: EarlierView | None = None  # of the running STABLE function
         self.transition: Changes = ()  # the rows of the transition tables of the innermost trigger that has some
         self.read_relations: set[int] | None = None  # if set, it collects the relations that routines name

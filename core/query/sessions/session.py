@@ -193,6 +193,46 @@ class Session(SessionState):
         stream: ChangeStream = _access("changes").GuardedChanges(own, ids, since, timeout_s, has_definitions)
         return stream
 
+    def nested(
+        self,
+        rows: RowTransaction,
+        function: Callable[..., T],
+        is_enclosed: bool,
+        may_write: bool = True,
+        arguments: tuple[object, ...] = (),
+    ) -> T:
+        """Calls `function`, whose statements run inside the running one, in the transaction of the unguarded `rows`.
+        They end it only by outside_routines(), and their errors do not fail it. Raises StatementTooComplex if routines
+        are nested too deeply."""
+        state, call_stack = self.transaction_state, self.call_stack
+        outer, outer_rows, was_owned, was_read_only = state.transaction, state.rows, state.is_owned, state.is_read_only
+        depth, was_enclosed, start = call_stack.depth, call_stack.is_enclosed, call_stack.statement_start
+        if depth:
+            call_stack.require_depth()
+            if self.cancellation is not None:  # a recursion can take for ever without a loop
+                self.cancellation.check()
+            self.sequence_values.update(rows.sequences.noted())  # they are noted by thread
+        if not was_read_only:
+            is_declared = outer is None and self.settings.values.get("default_transaction_read_only") == "on"
+            if is_declared or not may_write:
+                state.is_read_only, call_stack.is_call_read_only = True, not is_declared
+        state.transaction, state.rows, state.is_owned = rows.transaction, rows, False
+        call_stack.depth, call_stack.is_enclosed, call_stack.statement_start = (
+            depth + 1,
+            was_enclosed or is_enclosed,
+            None,
+        )
+        call_stack.writing_depth += may_write
+        try:
+            return with_free_stack(partial(function, *arguments), self.interrupt) if depth else function(*arguments)
+        finally:
+            call_stack.depth, call_stack.is_enclosed, call_stack.statement_start = depth, was_enclosed, start
+            call_stack.writing_depth -= may_write
+            call_stack.is_call_read_only &= was_read_only
+            state.is_owned = was_owned
+            if state.rows is rows or state.rows is None:  # else the caller goes on in the routine's new transaction
+                state.transaction, state.rows, state.is_read_only = outer, outer_rows, was_read_only
+
     @contextmanager
     def outside_routines(self) -> Iterator[None]:
         """Lets the running DO or CALL end its transaction and begin another, as a client does between statements."""
@@ -212,13 +252,6 @@ class Session(SessionState):
 
     def _with_free_stack(self, function: Callable[[], T]) -> T:
         return with_free_stack(function, self.interrupt)
-
-    def _run_deeper(self, rows: RowTransaction, function: Callable[..., T], arguments: Sequence[object]) -> T:
-        """What nested() does for a routine inside another."""
-        if self.cancellation is not None:  # a recursion can take for ever without a loop
-            self.cancellation.check()
-        self.sequence_values.update(rows.sequences.noted())  # they are noted by thread
-        return with_free_stack(partial(function, *arguments), self.interrupt)
 
     def run_routine(self, function: Callable[[], T]) -> T:
         """Runs DO or CALL: one statement, whose own statements see what is committed when each begins."""

@@ -92,10 +92,12 @@ class TransactionState(TransactionFields):
         "after_commit",
         "has_ended",
         "is_autocommit",
+        "is_owned",
         "open_reads",
         "pending_builds",
         "savepoints",
         "store",
+        "transaction",
     )
 
     def __init__(
@@ -103,7 +105,7 @@ class TransactionState(TransactionFields):
     ) -> None:
         self._tables, self._temporary, self._settings, self._call_stack = tables, temporary, settings, call_stack
         self.store = tables.store
-        self.transaction = None
+        self.transaction: KeyTransaction | None = None
         self.rows = None  # all rows, whatever the role may see
         self.stored_version = 0  # of the catalog in the store that the transaction sees
         self.savepoints: list[Savepoint] = []
