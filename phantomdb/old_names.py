@@ -15,6 +15,7 @@ from types import ModuleType
 
 # Modules that have moved: the old name gives the new module itself.
 MOVED = {
+    "phantomdb.core.catalog.enumerations": "phantomdb.core.catalog.types.enumerations",
     "phantomdb.core.query.builder": "phantomdb.core.plans.builder",
     "phantomdb.core.query.errors": "phantomdb.core.errors.statements",
     "phantomdb.core.query.functions.registry": "phantomdb.core.functions.registry",
@@ -37,7 +38,7 @@ PLUGIN_MODULES = {
     },
     "catalog": {
         "core.catalog.catalog": "Catalog, Relation, relation_named",
-        "core.catalog.composites": "columns_with, composite_of, obstacle_to_storing",
+        "core.catalog.types.composites": "columns_with, composite_of, obstacle_to_storing",
         "core.catalog.dependencies": "columns_of, index_columns_of, parts as parts_of, tables_of",
         "core.catalog.functions": "calls as calls_function, user_of_temporary",
         "core.catalog.names": """
@@ -62,7 +63,7 @@ PLUGIN_MODULES = {
         "core.catalog.alteration": """
             add_column, add_identity, change_type, drop_column, drop_expression, drop_identity, drop_not_null,
             identity_column, rename_column, set_column, set_comment, set_default, set_not_null, set_validator""",
-        "core.catalog.composites": "convert_column",
+        "core.catalog.types.composites": "convert_column",
         "core.catalog.constraints": """
             SELF, CheckDefinition, ConstraintDefinition, ForeignKeyDefinition, IndexDefinition, KeyDefinition,
             ReferenceDefinition, add_constraint, add_key_by_index, columns_named, create_index, drop_constraint,
@@ -72,11 +73,11 @@ PLUGIN_MODULES = {
             ColumnDefinition, SequenceDefinition, TableDefinition, ViewDefinition, alter_sequence, collection,
             create_database, create_schema, create_sequence, create_table, create_view, rename_view_column,
             views_over, with_sequence_type""",
-        "core.catalog.domains": """
+        "core.catalog.types.domains": """
             add_check as add_domain_check, create_domain, drop_check as drop_domain_check,
             set_default as set_domain_default, validate as validate_domain, with_domain_checks,
             without_domain_checks""",
-        "core.catalog.enumerations": "add_label, create_enumeration, rename_label",
+        "core.catalog.types.enumerations": "add_label, create_enumeration, rename_label",
         "core.catalog.kinds.released": """
             drop_composite, drop_database, drop_domain, drop_enumeration, drop_function, drop_relations,
             drop_schema, drop_with_rows, move_relation, rename_relation, rename_schema""",

@@ -16,9 +16,9 @@ from msgspec.structs import astuple
 from phantomdb.core.access.rights import Rights, denied, rights_of
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of, index_columns_of, parts
-from phantomdb.core.catalog.domain_values import domains_inside
 from phantomdb.core.catalog.objects import Domain, Function, Owned, StoredExpression, Support, Table
 from phantomdb.core.catalog.resolved import ObjectName
+from phantomdb.core.catalog.types.domain_values import domains_inside
 from phantomdb.core.frontends.services import service
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan

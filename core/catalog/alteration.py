@@ -28,12 +28,12 @@ from phantomdb.core.catalog.definition import (
     without_null_default,
 )
 from phantomdb.core.catalog.dependencies import columns_of, index_columns_of, uses_column
-from phantomdb.core.catalog.domains import with_domain_checks
 from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.dropping import drop_column as drop_column  # noqa: PLC0414  for frontends
 from phantomdb.core.catalog.kinds.dropping import drop_objects
 from phantomdb.core.catalog.objects import Column, IndexState, StoredExpression, Table
 from phantomdb.core.catalog.policies import describe_policy, policies_using
+from phantomdb.core.catalog.types.domains import with_domain_checks
 from phantomdb.core.catalog.work import (
     Change,
     ConvertColumn,

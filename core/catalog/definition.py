@@ -192,7 +192,7 @@ def create_table(catalog: Catalog, schema: int, definition: TableDefinition) -> 
             catalog = add_sequence(catalog, table.id, number, column.sequence)
     for new in columns:
         if new.domain or new.element_domain or new.type.innermost.composite:
-            from phantomdb.core.catalog.domains import with_domain_checks
+            from phantomdb.core.catalog.types.domains import with_domain_checks
 
             catalog = with_domain_checks(catalog, table.id, new.id).catalog
     for constraint in constraints:

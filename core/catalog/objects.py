@@ -260,7 +260,7 @@ class Index(PublicStruct, frozen=True):
 class Check(PublicStruct, frozen=True):
     name: str
     condition: StoredExpression
-    domain: int | None = None  # id of the domain it comes from: core/catalog/domains.py
+    domain: int | None = None  # id of the domain it comes from: core/catalog/types/domains.py
     is_valid: bool = True  # False: NOT VALID, older rows may violate it
     comment: str = ""
     partition: int | None = None

@@ -212,7 +212,7 @@ class Statements:
             case Domain() as domain:
                 return domain.type
             case UserRange() as item:
-                from phantomdb.core.catalog.ranges import type_of_range
+                from phantomdb.core.catalog.types.ranges import type_of_range
 
                 return type_of_range(catalog, item)
         raise UndefinedObject(f"type with OID {oid} does not exist")

@@ -11,7 +11,7 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog import constraints, domains, objects
+from phantomdb.core.catalog import constraints, objects
 from phantomdb.core.catalog.catalog import Catalog, Relation, container_of
 from phantomdb.core.catalog.columns import column_named, without_column
 from phantomdb.core.catalog.dependencies import (
@@ -44,6 +44,7 @@ from phantomdb.core.catalog.row_types import views_reading
 from phantomdb.core.catalog.sharding import require_unused
 from phantomdb.core.catalog.triggers import drop_trigger
 from phantomdb.core.catalog.triggers import uses_column as trigger_uses
+from phantomdb.core.catalog.types import domains
 from phantomdb.core.catalog.views import with_default
 from phantomdb.core.catalog.work import Change, DropRange, RowWork
 from phantomdb.core.errors.statements import DependentObjects
@@ -136,7 +137,7 @@ def _drop_fields(catalog: Catalog, lost_parts: Sequence[Dependency]) -> Change:
             lost[reason.owner.id].add(reason.part.name)
     if not lost:
         return Change(catalog)
-    from phantomdb.core.catalog.composites import drop_fields
+    from phantomdb.core.catalog.types.composites import drop_fields
 
     return drop_fields(catalog, lost)
 

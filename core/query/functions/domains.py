@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from phantomdb.core import context
 from phantomdb.core.access.calls import require_unrevoked_in_domains
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.domain_values import require_domains
+from phantomdb.core.catalog.types.domain_values import require_domains
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.values import INT, Type

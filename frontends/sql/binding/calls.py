@@ -167,7 +167,7 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
 
         call = with_checked_name(names, call)
     if name == "populate_record":
-        from phantomdb.core.catalog.domain_values import within_domains
+        from phantomdb.core.catalog.types.domain_values import within_domains
 
         call = within_domains(names.catalog, call)
     return catalog_types.of_call(binder.builder, name, values, call)

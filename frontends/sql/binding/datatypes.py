@@ -188,7 +188,7 @@ def stored_type(type_name: pg.TypeName, names: Names, *, tests_elements: bool = 
     if inner.name == "cstring":
         raise InvalidDefinition("no column or domain has the pseudo-type cstring", position=type_name.get("location"))
     if inner.composite is not None:
-        from phantomdb.core.catalog.composites import obstacle_to_storing
+        from phantomdb.core.catalog.types.composites import obstacle_to_storing
 
         if (reason := obstacle_to_storing(names.catalog, inner.composite)) is not None:
             raise FeatureNotSupported(
@@ -220,7 +220,7 @@ def within_domains_of(type_name: pg.TypeName, names: Names, value: plan.Expressi
     domain = element_domain_of(type_name, names)
     if domain is None and value.type.innermost.composite is None:
         return value
-    from phantomdb.core.catalog.domain_values import within_domains
+    from phantomdb.core.catalog.types.domain_values import within_domains
 
     return within_domains(names.catalog, value, None if domain is None else domain.id)
 

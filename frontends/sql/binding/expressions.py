@@ -204,7 +204,7 @@ class ExpressionBinder(BaseExpressionBinder):
         if operator in COMPARISONS and (left.type.composite or other.type.composite):
             return self.rows.compared_whole(operator, left, other, position)
         if operator == "#=":
-            from phantomdb.core.catalog.domain_values import within_domains
+            from phantomdb.core.catalog.types.domain_values import within_domains
 
             return within_domains(self.queries.names.catalog, self.builder.call(operator, [left, other], position))
         operands = json_calls.joined(self.builder, [left, other]) if operator == "||" else [left, other]
@@ -501,7 +501,7 @@ class ExpressionBinder(BaseExpressionBinder):
             require_unrevoked(self.queries.names.catalog, rights, domain.checks)
         allows_null = self.queries.names.catalog.allows_null(domain)
         if (domain.checks or not allows_null) and facts(value).traits & VOLATILE:  # conditions would repeat it
-            from phantomdb.core.catalog.domain_values import within_domains
+            from phantomdb.core.catalog.types.domain_values import within_domains
 
             return within_domains(self.queries.names.catalog, value, domain.id)
 

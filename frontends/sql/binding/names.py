@@ -285,7 +285,7 @@ class Names:
         item = self._type(partial(self.catalog.find_object, (UserRange,)), path, position)
         if item is None:
             return None
-        from phantomdb.core.catalog.ranges import type_of_range
+        from phantomdb.core.catalog.types.ranges import type_of_range
 
         self.used.add(item.id)
         return type_of_range(self.catalog, item)

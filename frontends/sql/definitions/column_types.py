@@ -16,10 +16,10 @@ from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.definition import without_null_default
 from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.domains import default_of, with_domain_checks, without_domain_checks
 from phantomdb.core.catalog.objects import Check, Column, Index, IndexColumn, StoredExpression, Table
 from phantomdb.core.catalog.partitions.definition import require_free_column
 from phantomdb.core.catalog.triggers import uses_column
+from phantomdb.core.catalog.types.domains import default_of, with_domain_checks, without_domain_checks
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import (
     DatatypeMismatch,

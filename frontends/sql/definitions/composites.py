@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.composites import columns_with, convert_column, obstacle_to_storing
 from phantomdb.core.catalog.dependencies import parts as parts_of
 from phantomdb.core.catalog.kinds.renaming import replace_object
 from phantomdb.core.catalog.names import checked as checked_name
+from phantomdb.core.catalog.types.composites import columns_with, convert_column, obstacle_to_storing
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import (
     DuplicateColumn,

@@ -9,16 +9,16 @@ from msgspec.structs import replace
 
 from phantomdb.core.access.usages import type_usage
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.domains import add_check as add_domain_check
-from phantomdb.core.catalog.domains import create_domain
-from phantomdb.core.catalog.domains import drop_check as drop_domain_check
-from phantomdb.core.catalog.domains import drop_not_null as drop_domain_not_null
-from phantomdb.core.catalog.domains import rename_check as rename_domain_check
-from phantomdb.core.catalog.domains import set_default as set_domain_default
-from phantomdb.core.catalog.domains import set_not_null as set_domain_not_null
-from phantomdb.core.catalog.domains import users as columns_of_domain
-from phantomdb.core.catalog.domains import validate as validate_domain
 from phantomdb.core.catalog.objects import VALUE_ID, Check, Domain
+from phantomdb.core.catalog.types.domains import add_check as add_domain_check
+from phantomdb.core.catalog.types.domains import create_domain
+from phantomdb.core.catalog.types.domains import drop_check as drop_domain_check
+from phantomdb.core.catalog.types.domains import drop_not_null as drop_domain_not_null
+from phantomdb.core.catalog.types.domains import rename_check as rename_domain_check
+from phantomdb.core.catalog.types.domains import set_default as set_domain_default
+from phantomdb.core.catalog.types.domains import set_not_null as set_domain_not_null
+from phantomdb.core.catalog.types.domains import users as columns_of_domain
+from phantomdb.core.catalog.types.domains import validate as validate_domain
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import SyntaxFailure, UndefinedObject
 from phantomdb.core.plans import plan

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.enumerations import add_label, create_enumeration, rename_label
+from phantomdb.core.catalog.types.enumerations import add_label, create_enumeration, rename_label
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedObject, WrongObjectType
 from phantomdb.core.values import Enumeration
 from phantomdb.frontends.sql.definitions.composites import find_composite

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.ranges import create_range
+from phantomdb.core.catalog.types.ranges import create_range
 from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, WrongObjectType
 from phantomdb.core.plans.collations import with_default
 from phantomdb.core.values import Type

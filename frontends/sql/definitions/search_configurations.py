@@ -12,7 +12,7 @@ from phantomdb.core.catalog.alteration import can_change_in_place
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import index_columns_of, parts, with_parts_replaced
 from phantomdb.core.catalog.objects import Column, SearchConfiguration, Table
-from phantomdb.core.catalog.replaced_values import replace_by_rewriting, replace_in_place
+from phantomdb.core.catalog.types.replaced_values import replace_by_rewriting, replace_in_place
 from phantomdb.core.catalog.work import Change, RowWork
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,

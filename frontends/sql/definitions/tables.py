@@ -16,7 +16,6 @@ from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.composites import composite_of, obstacle_to_storing
 from phantomdb.core.catalog.constraints import (
     CheckDefinition,
     ConstraintDefinition,
@@ -44,6 +43,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.partitions.shown import as_table
+from phantomdb.core.catalog.types.composites import composite_of, obstacle_to_storing
 from phantomdb.core.catalog.work import Change, EndAtCommit
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import (
@@ -440,7 +440,7 @@ def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
 
 
 def _with_domains(catalog: Catalog, schema: int, name: str, models: dict[int, Column]) -> Change:
-    from phantomdb.core.catalog.domains import with_domains_like
+    from phantomdb.core.catalog.types.domains import with_domains_like
 
     table = catalog.find([schema], name)
     assert table is not None

@@ -11,8 +11,8 @@ from operator import itemgetter
 from typing import Any, NamedTuple, NoReturn
 
 from phantomdb.core import context
-from phantomdb.core.catalog.domain_values import has_domains_inside, require_domains
 from phantomdb.core.catalog.objects import Domain
+from phantomdb.core.catalog.types.domain_values import has_domains_inside, require_domains
 from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     FeatureNotSupported,

@@ -197,7 +197,7 @@ def _body(
     if function.is_generic:
         function = instance_of(function, [argument.type for argument in call.arguments[2:]])
     language, text = body_of(function)
-    from phantomdb.core.catalog.domain_values import (
+    from phantomdb.core.catalog.types.domain_values import (
         has_domains_inside,  # a statement without users' functions does not load it
     )
 

@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog, Relation
-from phantomdb.core.catalog.domain_values import has_domains_inside
 from phantomdb.core.catalog.objects import Function, Table, Trigger
 from phantomdb.core.catalog.signatures import Signature, signature_of
 from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.catalog.types.domain_values import has_domains_inside
 from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     InvalidFunctionDefinition,

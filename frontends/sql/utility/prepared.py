@@ -52,7 +52,7 @@ def prepared_call(
         for value, source, type_ in zip(values, given.types, prepared.types, strict=True)
     ]
     if any(prepared.domains):
-        from phantomdb.core.catalog.domain_values import require_domains  # few statements need it
+        from phantomdb.core.catalog.types.domain_values import require_domains  # few statements need it
 
         for value, type_, domain in zip(values, prepared.types, prepared.domains, strict=True):
             require_domains(sql.names().catalog, value, type_, domain)

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function, Index, IndexColumn, Operator, Table
-from phantomdb.core.catalog.ranges import type_of_range
 from phantomdb.core.catalog.system import built_ins, oids, routines
 from phantomdb.core.catalog.system.built_ins import BuiltIn, type_named
 from phantomdb.core.catalog.system.members import Member
@@ -15,6 +14,7 @@ from phantomdb.core.catalog.system.ownership import owner_oid
 from phantomdb.core.catalog.system.pg.database import Homes, in_homes, per_extensions
 from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, own, table
 from phantomdb.core.catalog.system.types import BOOL_OID, TYPES, per_registered_types, type_row
+from phantomdb.core.catalog.types.ranges import type_of_range
 from phantomdb.core.types import Type, UserRange, registry
 from phantomdb.core.values import ANY
 

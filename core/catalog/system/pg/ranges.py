@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from phantomdb.core.catalog.ranges import type_of_range
 from phantomdb.core.catalog.system.built_ins import oid_of_name_alone
 from phantomdb.core.catalog.system.members import Member
 from phantomdb.core.catalog.system.objects import Directory
@@ -12,6 +11,7 @@ from phantomdb.core.catalog.system.pg.operators import class_oid
 from phantomdb.core.catalog.system.pg.types import collation_of
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import type_row
+from phantomdb.core.catalog.types.ranges import type_of_range
 from phantomdb.core.types import Type, UserRange
 
 

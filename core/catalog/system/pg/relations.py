@@ -7,7 +7,6 @@ from functools import cache, lru_cache, partial
 from itertools import repeat
 
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.domain_values import is_of_elements
 from phantomdb.core.catalog.names import index_columns
 from phantomdb.core.catalog.objects import (
     TEMPORARY_SCHEMA,
@@ -39,6 +38,7 @@ from phantomdb.core.catalog.system.pg.types import alignment_of, collation_of, c
 from phantomdb.core.catalog.system.storage_parameters import shown_storage
 from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, own, referring, table
 from phantomdb.core.catalog.system.types import ANY_OID, TypeRow, type_modifier, type_row
+from phantomdb.core.catalog.types.domain_values import is_of_elements
 from phantomdb.core.context import current
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, TEXT, Composite, Type

@@ -57,7 +57,7 @@ def bind(
 
 def _as_defined(names: Names, rows: plan.Project, definitions: list[pg.Node]) -> plan.Project:
     """Has each column tested against the domain in its definition, and against those of its fields."""
-    from phantomdb.core.catalog.domain_values import within_domains  # a first statement does not load it
+    from phantomdb.core.catalog.types.domain_values import within_domains  # a first statement does not load it
 
     domains = [domain_of(definition["ColumnDef"]["typeName"], names) for definition in definitions]
     items = [
@@ -106,7 +106,7 @@ def populated(
 
 def _within_domains(catalog: Catalog, fields: list[plan.Expression], row: Composite) -> list[plan.Expression]:
     """Has each field tested against its domain."""
-    from phantomdb.core.catalog.domain_values import within_domains  # a first statement does not load it
+    from phantomdb.core.catalog.types.domain_values import within_domains  # a first statement does not load it
 
     current = catalog.get(row.id)
     if not isinstance(current, Composite):

@@ -8,10 +8,11 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.rows.row_operators import RowProgram
-from phantomdb.core.catalog import catalog, enumerations, storage
+from phantomdb.core.catalog import catalog, storage
 from phantomdb.core.catalog.keys import id_range
 from phantomdb.core.catalog.kinds import dependencies, renaming
 from phantomdb.core.catalog.storage import CatalogCache
+from phantomdb.core.catalog.types import enumerations
 from phantomdb.core.catalog.work import DropStatistics
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import CheckViolation, DependentObjects, UniqueViolation

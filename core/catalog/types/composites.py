@@ -12,10 +12,10 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts
-from phantomdb.core.catalog.domains import with_domain_checks, without_domain_checks
 from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.renaming import replace_object
 from phantomdb.core.catalog.objects import Column, Function, StoredExpression, Table
+from phantomdb.core.catalog.types.domains import with_domain_checks, without_domain_checks
 from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork, ValidateForeignKey
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan

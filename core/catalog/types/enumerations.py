@@ -21,7 +21,7 @@ from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.dependencies import mentioning
 from phantomdb.core.catalog.kinds.renaming import replace_object
 from phantomdb.core.catalog.objects import CatalogObject, Domain, Index, Table
-from phantomdb.core.catalog.replaced_values import replace_by_rewriting, replace_in_place
+from phantomdb.core.catalog.types.replaced_values import replace_by_rewriting, replace_in_place
 from phantomdb.core.catalog.work import Change, RowWork
 from phantomdb.core.errors.statements import (
     DuplicateObject,

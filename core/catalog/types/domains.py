@@ -34,7 +34,7 @@ def create_domain(catalog: Catalog, domain: Domain) -> Change:
 
 def with_domain_checks(catalog: Catalog, table: int, column: int) -> Change:
     """Gives a column that is new, or has a new type, the conditions of its domain and of those inside its values."""
-    from phantomdb.core.catalog.domain_values import domains_inside, within_domains  # few databases need it
+    from phantomdb.core.catalog.types.domain_values import domains_inside, within_domains  # few databases need it
 
     of = catalog.table(table)
     own = of.column_by_id(column)
@@ -142,7 +142,7 @@ def _with_columns_checked(catalog: Catalog, domain: Domain, check: Check) -> Cha
 
 def _tests_of_parts(catalog: Catalog, domain: Domain) -> list[RowWork]:
     """Tests the columns whose elements or fields are of the domain."""
-    from phantomdb.core.catalog.domain_values import domains_inside
+    from phantomdb.core.catalog.types.domain_values import domains_inside
 
     return [
         ValidateCheck(item.id, f"{column.id} {_OF_PARTS}")
