@@ -38,7 +38,6 @@ AVOIDED_S = 10.0  # for a node that could not be reached
 ROUTES_MAX = 1000
 
 Subject = str | tuple[str]  # the text of a statement, or the name of a collection
-Key = Subject | tuple[str, frozenset[tuple[str, str]]]  # the latter: a text and the settings of a session
 Values = Sequence[Any] | Mapping[str, Any]
 
 
@@ -74,7 +73,7 @@ class Routes:
         self.are_used = False  # a server has said that tables are sharded
         self.pools: dict[str, Pool] = {}  # by the address of their node
         self._leaders: Sequence[str | None] = ()  # by hash slot; empty: they are to be asked for
-        self._routes: dict[Key, _Route] = {}
+        self._routes: dict[int, _Route] = {}  # by hash, since a text may have megabytes; a collision costs only time
         self._avoided_until: dict[str, float] = {}
 
     def renew(self) -> None:
@@ -212,9 +211,9 @@ class Routes:
         """Returns the address of the best node for these values, or None if there is none."""
         if not (home.is_open and (home.can_lend or home.session.is_plain)):
             return None
-        route, leaders, now_s = self._routes.get(subject), self._leaders, time.monotonic()
+        route, leaders, now_s = self._routes.get(hash(subject)), self._leaders, time.monotonic()
         if route is None and isinstance(subject, str):  # many texts never come again
-            self._note(subject, _Route(None, 0.0))
+            self._note(hash(subject), _Route(None, 0.0))
             return None
         if route is _BY_SETTINGS:
             route = self._routes.get(_with_settings(subject, home))
@@ -244,18 +243,18 @@ class Routes:
             route = _Route(hash_slot_function(columns), lasts_s)
         elif named and (hash_slot := named[0]) is not None:
             route = _Route(lambda _values: hash_slot, lasts_s)
-            self._note(subject, _BY_SETTINGS)
+            self._note(hash(subject), _BY_SETTINGS)
         else:  # a function has a route once it has run
             route = _Route(None, FIRST_S if before is None else min(max(2 * before.lasts_s, FIRST_S), FRESH_S))
-        is_by_settings = columns is None and self._routes.get(subject) is _BY_SETTINGS
-        self._note(_with_settings(subject, home) if is_by_settings else subject, route)
+        is_by_settings = columns is None and self._routes.get(hash(subject)) is _BY_SETTINGS
+        self._note(_with_settings(subject, home) if is_by_settings else hash(subject), route)
         self._leaders = leaders
         return route, leaders
 
-    def _note(self, subject: Key, route: _Route) -> None:
+    def _note(self, key: int, route: _Route) -> None:
         if len(self._routes) >= ROUTES_MAX:
             self._routes.clear()
-        self._routes[subject] = route
+        self._routes[key] = route
 
     # ---------------------------------------------------------------- connections
 
@@ -304,8 +303,8 @@ class Routes:
         self.pools[address].target.servers.go_to(address)
 
 
-def _with_settings(subject: Subject, home: Connection) -> Key:
-    return str(subject), frozenset(home.session.settings.items())
+def _with_settings(subject: Subject, home: Connection) -> int:
+    return hash((subject, frozenset(home.session.settings.items())))
 
 
 def hash_slot_function(columns: Sequence[Sequence[Any]]) -> Callable[[Any], int]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import sys
 import uuid
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, suppress
@@ -148,6 +149,16 @@ def test_a_routed_statement_has_its_errors_and_needs_no_coordinator(
 
 
 @pytest.mark.slow
+@pytest.mark.slow
+def test_routes_keep_no_text(db: Any, trips: list[object]) -> None:
+    db.sql("CREATE TABLE item (id int PRIMARY KEY) PARTITION BY HASH (id)")
+    until_routed(trips, lambda number: db.sql("SELECT * FROM item WHERE id = ?", [number]))
+    text = f"SELECT count(*) FROM item /* {'long ' * 100_000}*/"
+    references = sys.getrefcount(text)
+    assert db.sql(text).scalar() == 0
+    assert sys.getrefcount(text) == references
+
+
 def test_a_routed_statement_that_fails_keeps_lastval(db: Any) -> None:
     db.sql("CREATE TABLE item (id bigint PRIMARY KEY, n bigserial, ok bool CHECK (ok)) PARTITION BY HASH (id)")
     for key in range(40):
