@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import os
-import threading
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
-from weakref import WeakSet
 
 from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.link import Link
@@ -44,8 +42,6 @@ class RemoteTerm(Term):
         self.locks = self.table = RemoteTable(self.link)
         self.ask_leader_to_count = LeaderCounters(partial(transactions.ask, leader, COUNT))
         self.token = 0  # with which this node can claim its sessions' advisory locks (claims.py); 0: it has none
-        self._claimants: WeakSet[AdvisoryHolder] = WeakSet()
-        self._listing = threading.Lock()  # guards these
 
     def require(self) -> None:
         if self.is_over or self._root.raft.term != self.number:  # it may take a moment to end
@@ -60,16 +56,12 @@ class RemoteTerm(Term):
             if self._root.raft.members.format < FORMAT_OF_CLAIMS or not self.link.ask(messages.KEEP, self.link.session):
                 return False
             self.token = self.link.session
-        with self._listing:
-            self._claimants.add(holder)
-        return True
+        return super().add_claimant(holder)
 
     def claimed(self) -> dict[AdvisoryHolder, list[Lock]]:
         """End the term, and return the locks that its sessions claim. They may release some of these, but take none."""
         self.end()
-        with self._listing:
-            holders = list(self._claimants)
-        return {holder: locks for holder in holders if (locks := holder.claimed(self))}
+        return {holder: locks for holder in self.claimants() if (locks := holder.claimed(self))}
 
     def give_up_claims(self) -> None:
         for holder in self.claimed():

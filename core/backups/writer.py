@@ -296,10 +296,8 @@ class Writer:
                 Order(self._place.name, claimed, file._replace(number=number), label, snapshot, run, start, most_bytes)
                 for number, (run, start) in enumerate(starts.items(), file.number)
             ]
-            file, asked = (
-                file._replace(number=file.number + len(orders)),
-                [one for one in orders if one.hash_slots not in failed],
-            )
+            file = file._replace(number=file.number + len(orders))
+            asked = [one for one in orders if one.hash_slots not in failed]
             answers = dict(zip([one.hash_slots for one in asked], ask(asked), strict=True))
             for order in orders:
                 if (written := answers.get(order.hash_slots)) is None:

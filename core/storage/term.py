@@ -14,6 +14,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol, TypeVar
+from weakref import WeakSet
 
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.locks import Locks, LockTable
@@ -50,6 +51,7 @@ class Term:
         self._mutex = threading.Lock()  # guards the fields below, and changes of `is_over`
         self._parts: dict[Callable[[], Part], Part] = {}
         self._watchers: dict[object, Callable[[], object]] = {}
+        self._claimants: WeakSet[AdvisoryHolder] = WeakSet()
 
     @property
     def leads(self) -> bool:
@@ -66,7 +68,14 @@ class Term:
 
     def add_claimant(self, holder: AdvisoryHolder) -> bool:
         """Returns whether the holder's locks will be claimed in the next term. A leader's are not. Raises NotLeader."""
-        return False
+        if self.is_remote:
+            with self._mutex:
+                self._claimants.add(holder)
+        return self.is_remote
+
+    def claimants(self) -> list[AdvisoryHolder]:
+        with self._mutex:
+            return list(self._claimants)
 
     def part(self, kind: Callable[[], P]) -> P:
         """The term's one object of this kind, created on first use. Raises NotLeader if the term is over."""

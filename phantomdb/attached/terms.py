@@ -7,9 +7,7 @@ commits, and a lease counts only in the term to which it was given (docs/interna
 from __future__ import annotations
 
 import socket
-import threading
 from typing import TYPE_CHECKING
-from weakref import WeakSet
 
 from phantomdb.attached.asking import Watchers, WorkerTable
 from phantomdb.attached.messages import RESUME, Entered
@@ -19,7 +17,6 @@ from phantomdb.core.storage.term import Term
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink
-    from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 
 # The owner of a node answers these (routing.py).
 CATCH_UP = Method("terms.catch_up", bool, type(None))
@@ -33,8 +30,6 @@ class WorkerTerm(Term):
         super().__init__()
         self._link, self.session = link, session
         self.locks = self.table = WorkerTable(link, self, session, notices, watchers)
-        self._claimants: WeakSet[AdvisoryHolder] = WeakSet()
-        self._listing = threading.Lock()  # guards these
 
     def begin(self, entered: Entered, *, is_of_node: bool) -> None:
         self.first_ts, self.is_remote = entered.first_ts, entered.is_remote
@@ -46,16 +41,6 @@ class WorkerTerm(Term):
     def catch_up(self) -> None:
         if self.is_remote:
             self._link.wait_for(CATCH_UP, True)
-
-    def add_claimant(self, holder: AdvisoryHolder) -> bool:
-        if self.is_remote:
-            with self._listing:
-                self._claimants.add(holder)
-        return self.is_remote
-
-    def claimants(self) -> list[AdvisoryHolder]:
-        with self._listing:
-            return list(self._claimants)
 
     def resume(self, earlier: list[WorkerTerm]) -> bool:
         """Takes over the advisory locks of earlier terms, as far as the owner has got them back (granting.py). This

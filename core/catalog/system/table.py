@@ -187,7 +187,8 @@ def _without_functions(rows: list[Values]) -> tuple[list[Values], frozenset[int]
     """(the rows, the positions that cannot be read from them). The functions would keep their catalog in memory."""
     computed = {position for row in rows for position in compress(count(), map(callable, row))}
     if computed:
-        rows = [tuple(map(dict.fromkeys(computed).get, count(), row)) for row in rows]
+        blanks = dict.fromkeys(computed)  # get() gives None at these positions, and elsewhere the row's value
+        rows = [tuple(map(blanks.get, count(), row)) for row in rows]
     return rows, frozenset({*computed, CTID, XMIN})
 
 

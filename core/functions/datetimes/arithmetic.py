@@ -16,7 +16,6 @@ MICROSECOND = timedelta(microseconds=1)
 EPOCH = datetime(1970, 1, 1)
 EPOCH_UTC = EPOCH.replace(tzinfo=UTC)
 DAYS_PER_MONTH = 30  # for results that need an interval's months as days
-SECONDS_PER_DAY = 86_400
 
 
 # ---- intervals

@@ -237,48 +237,15 @@ def _keys_of(part: object) -> list[str]:
     return _names(part) if isinstance(part, dict) else []
 
 
-_register(
-    "@>",
-    (JSON, JSON),
-    BOOL,
-    kernels.contains,
-    None,
-    "whether the first document contains the second",
-    operation=Operation.CONTAINS,
-    commutator="<@",
-    members=_keys_of,
-    limits_itself=True,
+_containment = partial(_register, arguments=(JSON, JSON), result=BOOL, limits_itself=True)
+_contains = partial(_containment, python=kernels.contains, members=_keys_of)
+_is_contained = partial(_containment, python=lambda a, b: kernels.contains(b, a))
+_contains("@>", summary="whether the first document contains the second", operation=Operation.CONTAINS, commutator="<@")
+_is_contained(
+    "<@", summary="whether the second document contains the first", operation=Operation.CONTAINED, commutator="@>"
 )
-_register(
-    "<@",
-    (JSON, JSON),
-    BOOL,
-    lambda a, b: kernels.contains(b, a),
-    None,
-    "whether the second document contains the first",
-    operation=Operation.CONTAINED,
-    commutator="@>",
-    limits_itself=True,
-)
-_register(
-    "jsonb_contains",
-    (JSON, JSON),
-    BOOL,
-    kernels.contains,
-    None,
-    "the operator @>",
-    members=_keys_of,
-    limits_itself=True,
-)
-_register(
-    "jsonb_contained",
-    (JSON, JSON),
-    BOOL,
-    lambda a, b: kernels.contains(b, a),
-    None,
-    "the operator <@",
-    limits_itself=True,
-)
+_contains("jsonb_contains", summary="the operator @>")
+_is_contained("jsonb_contained", summary="the operator <@")
 for _name in ("?", "jsonb_exists"):
     _register(
         _name,

@@ -27,11 +27,12 @@ from phantomdb.core.functions.datetimes.arithmetic import (
     EPOCH_UTC,
     MICROSECONDS_PER_HOUR,
     MICROSECONDS_PER_SECOND,
-    SECONDS_PER_DAY,
 )
 from phantomdb.core.functions.datetimes.fields import _MINUTE, JULIAN_DAY_OF_ORDINAL_0, _remainder, _toward_zero
 from phantomdb.core.values import DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, Interval, Type
 from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, clock_of, read_timestamptz
+
+SECONDS_PER_DAY = 86_400
 
 
 def interval(months: int, days: int, microseconds: int) -> Interval:
