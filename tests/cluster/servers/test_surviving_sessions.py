@@ -6,6 +6,7 @@ import select
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, closing
+from functools import partial
 from unittest.mock import AsyncMock, Mock
 
 import psycopg
@@ -209,7 +210,27 @@ def test_no_lock_is_granted_before_its_late_holder_has_claimed_it(
     assert holder.execute("SELECT pg_advisory_unlock(7)").fetchone() == (True,)
 
 
-@pytest.mark.parametrize(("patience", "then"), [(1, ()), (1000, ()), (1000, (1,))], ids=str)
+def test_the_leader_keeps_the_locks_of_a_node_whose_connection_has_ended(
+    cluster: Cluster, connect: Connect, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for module in (claims, remote):
+        monkeypatch.setattr(module, "CLAIM_TIMEOUTS", 1000)
+    lead(cluster, 2)  # a term begins with that patience
+    holder = connect()
+    holder.execute("BEGIN")
+    holder.execute("SELECT pg_advisory_lock(7), pg_advisory_xact_lock(10)")
+    with monkeypatch.context() as patch:
+        refuse_terms(cluster, patch)
+        leader = cluster.nodes[2].host.member.transactions
+        for lose in leader.agent.requests.on_lost:
+            leader.post(partial(lose, 3))
+        eventually(lambda: is_free(cluster, 1, 10))
+        assert not is_free(cluster, 1, 7)
+    holder.execute("ROLLBACK")
+    assert holder.execute("SELECT pg_advisory_unlock(7)").fetchone() == (True,)
+
+
+@pytest.mark.parametrize(("patience", "then"), [(1, ()), (1000, ()), (1000, (1,)), (1000, (3,))], ids=str)
 def test_a_session_whose_lock_has_gone_to_another_ends(
     cluster: Cluster, connect: Connect, monkeypatch: pytest.MonkeyPatch, patience: int, then: tuple[int, ...]
 ) -> None:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 import signal
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
 
 import psycopg
@@ -88,6 +89,23 @@ def test_the_workers_of_a_deposed_leader_never_see_what_its_log_loses(tmp_path: 
         assert first.workers() == workers
 
 
+def test_the_worker_of_a_frozen_leader_reads_nothing_after_the_lease(tmp_path: Path) -> None:
+    with ThreadPoolExecutor(1) as pool, three_nodes(tmp_path, workers=(1, 0, 0)) as (first, second, _):
+        execute(first, "CREATE TABLE t (k int PRIMARY KEY)")
+        with first.postgres() as connection:
+            read = partial(connection.execute, "SELECT k FROM t WHERE k = 1", prepare=True)
+            assert [read().fetchall() for _ in range(3)] == [[]] * 3
+            first.process.send_signal(signal.SIGSTOP)
+            try:
+                execute(second, "INSERT INTO t VALUES (1) ON CONFLICT DO NOTHING")
+                reading = pool.submit(read)
+                wait([reading], 0.5)
+            finally:
+                first.process.send_signal(signal.SIGCONT)
+            with suppress(psycopg.OperationalError):  # it may lose its connection with the term
+                assert reading.result(60).fetchall() == [(1,)]
+
+
 def test_a_client_leaves_the_worker_of_a_frozen_leader(tmp_path: Path) -> None:
     with (
         ThreadPoolExecutor(1) as pool,
@@ -104,7 +122,7 @@ def test_a_client_leaves_the_worker_of_a_frozen_leader(tmp_path: Path) -> None:
 
 
 def test_the_clients_of_a_killed_owner_lose_their_connections_and_get_no_error(tmp_path: Path) -> None:
-    def wait(node: Node) -> str | None:
+    def ask_for_lock(node: Node) -> str | None:
         with node.postgres() as connection, pytest.raises(psycopg.OperationalError) as caught:
             connection.execute("SELECT pg_advisory_lock(1)")
         return caught.value.sqlstate
@@ -112,7 +130,7 @@ def test_the_clients_of_a_killed_owner_lose_their_connections_and_get_no_error(t
     with ThreadPoolExecutor(8) as pool, three_nodes(tmp_path, workers=(4, 0, 0)) as (first, *_):
         with closing(first.postgres()) as holder:
             holder.execute("SELECT pg_advisory_lock(1)")
-            waits = [pool.submit(wait, first) for _ in range(8)]
+            waits = [pool.submit(ask_for_lock, first) for _ in range(8)]
             eventually(lambda: len(holder.execute("SELECT 1 FROM pg_locks WHERE NOT granted").fetchall()) == 8)
             Server.kill(first)  # not its workers
             assert {one.result() for one in waits} == {None}

@@ -32,6 +32,14 @@ def test_each_run_reads_its_own_parameter(db: phantomdb.Database, call: str, fir
         assert db.sql(staged, [value]).fetchall() == db.sql(by_row, [value]).fetchall()
 
 
+def test_each_row_may_have_its_own_pattern(db: phantomdb.Database) -> None:
+    calls = "w LIKE left(w, 1) || '%', regexp_replace(w, left(w, 1), ''), translate(w, 'b', id::text)"
+    assert db.sql(f"SELECT {calls} FROM word WHERE id < 3 ORDER BY id").fetchall() == [
+        (True, "b", "a1"),
+        (True, "b", "c2"),
+    ]
+
+
 def test_a_pattern_is_read_once_and_only_for_a_text(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     read, compiled = [], patterns.regular_expression
     monkeypatch.setattr(patterns, "regular_expression", lambda *given: read.append(given[0]) or compiled(*given))

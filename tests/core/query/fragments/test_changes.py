@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 
 import pytest
+from msgspec.structs import replace
 
 import phantomdb
 from phantomdb.core.errors import DiskFull, PhantomError
@@ -112,6 +113,26 @@ def test_a_change_that_needs_other_groups_or_its_session_runs_at_its_node(twins:
         ALL,
     ):
         assert not is_in_groups(twins, text), text
+
+
+def test_a_change_that_only_reads_in_other_groups_runs_at_its_node(twins: Twins) -> None:
+    twins.sql("""CREATE TABLE author (id int PRIMARY KEY) PARTITION BY HASH (id); INSERT INTO author VALUES (1);
+                 ALTER TABLE page ADD author int REFERENCES author""")
+    assert not is_in_groups(twins, "UPDATE page SET author = 1")
+
+
+def test_a_change_that_only_writes_in_other_groups_runs_at_its_node(twins: Twins) -> None:
+    twins.sql("CREATE UNIQUE INDEX ON page (code)")
+    assert not is_in_groups(twins, "UPDATE page SET code = NULL")
+
+
+@pytest.mark.parametrize(("request_name", "field"), [("Change", "catalog_version"), ("Stage", "token")])
+def test_a_group_declines_another_catalog_and_the_writes_of_another_run(
+    twins: Twins, monkeypatch: pytest.MonkeyPatch, request_name: str, field: str
+) -> None:
+    request = getattr(changes, request_name)
+    monkeypatch.setattr(changes, request_name, lambda *fields: replace(request(*fields), **{field: bytes(8)}))
+    assert not is_in_groups(twins, ALL)
 
 
 def test_a_broken_constraint_is_reported_as_without_groups(twins: Twins) -> None:
