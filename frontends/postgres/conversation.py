@@ -15,7 +15,7 @@ from phantomdb.frontends.postgres.login import Login
 from phantomdb.frontends.postgres.messages import ProtocolViolation, error_response
 from phantomdb.frontends.postgres.moving import Counterpart, Departures
 from phantomdb.frontends.postgres.output import Output
-from phantomdb.frontends.postgres.recovery import in_place_of_completion, recover
+from phantomdb.frontends.postgres.recovery import in_place_of_completion, last_error, recover
 from phantomdb.frontends.sql.statements import NotLearned
 
 if TYPE_CHECKING:
@@ -39,7 +39,13 @@ class PostgresConversation(ConversationFields):
         self._unhandled = b""  # of a session that has been handed over
 
     def refusal(self, error: PhantomError) -> bytes:
-        return error_response(error, "FATAL", self._output.encoding)
+        return error_response(self._last_error(error), "FATAL", self._output.encoding)
+
+    def _last_error(self, error: PhantomError) -> PhantomError:
+        """Returns the error with which the connection ends. It must not deny a commit whose answer was lost."""
+        if self._backend is None or self._arriving is None or self._arriving.loss is None:
+            return error
+        return last_error(self._backend, self._arriving.loss, error)
 
     def close(self) -> None:
         self._login.close()
@@ -107,12 +113,15 @@ class PostgresConversation(ConversationFields):
             self._host.interrupt()
 
     def _finish_arrival(self, run: Callable[[Callable[[], None]], None]) -> None:
-        assert self._arriving is not None and self._backend is not None
+        arriving, backend = self._arriving, self._backend
+        assert arriving is not None and backend is not None
         self.has_declined = True  # if it raises
-        run(self._arriving.finish)
-        loss, self._arriving.loss = self._arriving.loss, None
-        self._arriving, self.has_declined = None, False
-        self._backend.resume()
-        if loss is not None:
-            self._received[:0] = recover(self._backend, loss, run)
-            self._backend.rest()
+        try:
+            run(arriving.finish)
+            backend.resume()
+            if arriving.loss is not None:
+                self._received[:0] = recover(backend, arriving.loss, run)
+                backend.rest()
+        except PhantomError as error:
+            raise self._last_error(error) from None
+        self._arriving, arriving.loss, self.has_declined = None, None, False

@@ -120,6 +120,11 @@ def recover(backend: Backend, loss: Loss, run: Callable[[Callable[[], None]], No
     return loss.unanswered[unanswered.size :]
 
 
+def last_error(backend: Backend, loss: Loss, error: PhantomError) -> PhantomError:
+    """Returns what ends a session that `error` keeps from recovering. Most errors would say that nothing was done."""
+    return CommitUnknown(f"{UNKNOWN}; {error}") if _Unanswered(backend.sql, loss).may_have_committed else error
+
+
 def _leave_transaction(session: Session, *, is_open: bool) -> None:
     if not is_open:
         session.rollback(counts_as="nothing")

@@ -14,6 +14,7 @@ from contextlib import closing, nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import asyncpg
 import msgspec
@@ -647,6 +648,39 @@ def test_a_session_outlives_the_link_under_its_request(
         end = "40001 I" if expected.endswith("E") else ". I"
         assert shown(client.ask(wire.bind(name="end"), wire.execute(), wire.SYNC)) == end
     assert value(link, "SELECT count(*) FROM task") == rows
+
+
+@pytest.mark.parametrize("is_ended", [False, True], ids=["cut off", "ended"])
+@pytest.mark.parametrize(("text", "expected", "rows"), [("COMMIT", "08007", 1), ("SELECT 1", "57P03", 0)])
+def test_a_home_that_cannot_go_on_does_not_deny_a_lost_commit(
+    link: Connection,
+    orgs: list[int],
+    nodes: list[Nearby],
+    monkeypatch: pytest.MonkeyPatch,
+    is_ended: bool,
+    text: str,
+    expected: str,
+    rows: int,
+) -> None:
+    """Clients take 57P03 to mean that nothing was done."""
+    give_up = RoutedPeer._give_up
+
+    def failing(peer: RoutedPeer, *given: Any) -> None:
+        if is_ended:
+            peer._host.ending = NotLeader()
+        else:
+            monkeypatch.setattr(peer._host, "_require_node", Mock(side_effect=NotLeader))
+        give_up(peer, *given)
+
+    monkeypatch.setattr(RoutedPeer, "_give_up", failing)
+    with closing(connect(nodes[0])) as client:
+        begin_at(client, orgs[1])
+        client.execute("INSERT INTO task (org, id) VALUES (%s, 1)", [orgs[1]])
+        lose_answers(monkeypatch)
+        with pytest.raises(psycopg.OperationalError) as caught:
+            client.execute(text)
+    monkeypatch.undo()
+    assert (caught.value.sqlstate, value(link, "SELECT count(*) FROM task")) == (expected, rows)
 
 
 def test_a_session_outlives_the_link_of_its_idle_transaction(
