@@ -20,6 +20,7 @@ from phantomdb.frontends.sql.statements import NotLearned
 
 if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import Host
+    from phantomdb.core.frontends.moving import Loss
     from phantomdb.core.query.sessions.session import Session
 
 
@@ -36,16 +37,13 @@ class PostgresConversation(ConversationFields):
         self.other_node: Callable[[int], int] = lambda _hash_slot: 0
         self.has_declined = False
         self._departures: Departures | None = None
+        self._loss: Loss | None = None  # that the client has yet to hear of
         self._unhandled = b""  # of a session that has been handed over
 
     def refusal(self, error: PhantomError) -> bytes:
-        return error_response(self._last_error(error), "FATAL", self._output.encoding)
-
-    def _last_error(self, error: PhantomError) -> PhantomError:
-        """Returns the error with which the connection ends. It must not deny a commit whose answer was lost."""
-        if self._backend is None or self._arriving is None or self._arriving.loss is None:
-            return error
-        return last_error(self._backend, self._arriving.loss, error)
+        if self._backend is not None and self._loss is not None:
+            error = last_error(self._backend, self._loss, error)
+        return error_response(error, "FATAL", self._output.encoding)
 
     def close(self) -> None:
         self._login.close()
@@ -90,9 +88,10 @@ class PostgresConversation(ConversationFields):
         self._backend.resume()
         self._backend.idle.since_s = math.inf
 
-    def _arrive(self, counterpart: Counterpart) -> None:
+    def _arrive(self, counterpart: Counterpart, loss: Loss | None) -> None:
         assert self._backend is not None
-        self._arriving = counterpart if counterpart.transaction or counterpart.has_other_settings else None
+        needs_host = loss is not None or counterpart.transaction or counterpart.has_other_settings
+        self._arriving, self._loss = counterpart if needs_host else None, loss
         if self._arriving is None:
             self._backend.resume()
 
@@ -101,7 +100,7 @@ class PostgresConversation(ConversationFields):
         was here. A snapshot that lasts needs more than it has checked: the commits of all groups."""
         assert self._backend is not None
         with suppress(PhantomError, *AT_ONCE_ERRORS):  # receive() tries again
-            if not arriving.has_other_settings:
+            if self._loss is None and not arriving.has_other_settings:
                 self._finish_arrival(self._host.begin)
         return self._arriving is None and not self._backend.sql.session.transaction_state.takes_lasting_snapshot
 
@@ -113,15 +112,12 @@ class PostgresConversation(ConversationFields):
             self._host.interrupt()
 
     def _finish_arrival(self, run: Callable[[Callable[[], None]], None]) -> None:
-        arriving, backend = self._arriving, self._backend
-        assert arriving is not None and backend is not None
+        assert self._arriving is not None and self._backend is not None
         self.has_declined = True  # if it raises
-        try:
-            run(arriving.finish)
-            backend.resume()
-            if arriving.loss is not None:
-                self._received[:0] = recover(backend, arriving.loss, run)
-                backend.rest()
-        except PhantomError as error:
-            raise self._last_error(error) from None
-        self._arriving, arriving.loss, self.has_declined = None, None, False
+        run(self._arriving.finish)
+        self._arriving, self.has_declined = None, False
+        self._backend.resume()
+        if self._loss is not None:
+            self._received[:0] = recover(self._backend, self._loss, run)
+            self._loss = None
+            self._backend.rest()

@@ -62,7 +62,7 @@ class Counterpart:
     `has_pending` tells whether a message has arrived in part."""
 
     def __init__(
-        self, backend: Backend, arrive: Callable[[Counterpart], None], has_pending: Callable[[], bool]
+        self, backend: Backend, arrive: Callable[[Counterpart, Loss | None], None], has_pending: Callable[[], bool]
     ) -> None:
         self._has_pending = has_pending
         self._backend, self._sql, self._session, self._arrive = backend, backend.sql, backend.sql.session, arrive
@@ -72,7 +72,6 @@ class Counterpart:
         self._unnamed: PreparedStatement | None = None
         self.transaction: TransactionImage | None = None  # that has yet to begin, here or there
         self.is_back = False  # it has come with an answer, and not with a request
-        self.loss: Loss | None = None  # that the client has yet to hear of
         self._told_in: object = None  # the transaction of the last image of progress()
 
     def hand_over(self) -> bytes | None:
@@ -141,7 +140,7 @@ class Counterpart:
             self._unnamed = unnamed
         return changes
 
-    def take_over(self, image: bytes | None) -> None:
+    def take_over(self, image: bytes | None, loss: Loss | None = None) -> None:
         if image is not None:
             self.learn(image)
         session, named, fast = self._session, self._sql.prepared, self._backend.fast
@@ -155,11 +154,11 @@ class Counterpart:
         if session.sequence_values != self._sequence_values:
             session.sequence_values.clear()
             session.sequence_values.update(self._sequence_values)
-        self._arrive(self)
+        self._arrive(self, loss)
 
     def recover(self, loss: Loss) -> None:
-        self.loss, self.transaction, self._unnamed, self.is_back = loss, None, None, True
-        self.take_over(None)
+        self.transaction, self._unnamed, self.is_back = None, None, True
+        self.take_over(None, loss)
 
     def learn(self, data: bytes) -> None:
         try:
@@ -186,7 +185,7 @@ class Counterpart:
     def has_other_settings(self) -> bool:
         """Whether finish() may change settings, for which it may have to read the catalog from the disk."""
         is_set_locally = self.transaction is not None and self.transaction.settings is not None
-        return is_set_locally or self.loss is not None or moving.settings_of(self._session) != self._settings
+        return is_set_locally or moving.settings_of(self._session) != self._settings
 
     def finish(self) -> None:
         """Does the part of take_over() that needs the host."""

@@ -14,11 +14,6 @@ class Output(OutputFields):
         self.data += message(letter, head + "\0".join([*texts, ""]).encode(self.encoding))
 
     def error(
-        self,
-        error: Exception,
-        severity: str = "ERROR",
-        schema: str | None = None,
-        datatype: str | None = None,
-        where: str | None = None,
+        self, error: Exception, schema: str | None = None, datatype: str | None = None, where: str | None = None
     ) -> None:
-        self.data += error_response(error, severity, self.encoding, schema, datatype, where)
+        self.data += error_response(error, "ERROR", self.encoding, schema, datatype, where)

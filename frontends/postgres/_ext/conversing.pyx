@@ -243,7 +243,7 @@ cdef class ConversationFields:
             if self._backend is not None and not self._unhandled:
                 self._backend.rest()
         except self._fatal as error:
-            self._output.error(error, "FATAL")
+            self._output.data += self.refusal(error)
             self.is_open = False
         return self._output.taken()
 

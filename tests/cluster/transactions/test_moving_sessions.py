@@ -651,13 +651,21 @@ def test_a_session_outlives_the_link_under_its_request(
 
 
 @pytest.mark.parametrize("is_ended", [False, True], ids=["cut off", "ended"])
-@pytest.mark.parametrize(("text", "expected", "rows"), [("COMMIT", "08007", 1), ("SELECT 1", "57P03", 0)])
+@pytest.mark.parametrize(
+    ("level", "text", "expected", "rows"),
+    [
+        *((level, "COMMIT", "08007", 1) for level in ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")),
+        ("READ COMMITTED", "SELECT 1", "57P03", 0),
+        (None, "INSERT INTO task (org, id) VALUES ({}, 1)", "08007", 1),
+    ],
+)
 def test_a_home_that_cannot_go_on_does_not_deny_a_lost_commit(
     link: Connection,
     orgs: list[int],
     nodes: list[Nearby],
     monkeypatch: pytest.MonkeyPatch,
     is_ended: bool,
+    level: str | None,
     text: str,
     expected: str,
     rows: int,
@@ -674,13 +682,22 @@ def test_a_home_that_cannot_go_on_does_not_deny_a_lost_commit(
 
     monkeypatch.setattr(RoutedPeer, "_give_up", failing)
     with closing(connect(nodes[0])) as client:
-        begin_at(client, orgs[1])
-        client.execute("INSERT INTO task (org, id) VALUES (%s, 1)", [orgs[1]])
+        if level is not None:
+            client.execute(f"BEGIN ISOLATION LEVEL {level}")
+            client.execute("INSERT INTO task (org, id) VALUES (%s, 1)", [orgs[1]])
         lose_answers(monkeypatch)
         with pytest.raises(psycopg.OperationalError) as caught:
-            client.execute(text)
-    monkeypatch.undo()
+            client.execute(text.format(orgs[1]))
     assert (caught.value.sqlstate, value(link, "SELECT count(*) FROM task")) == (expected, rows)
+
+
+def test_a_lost_commit_is_reported_once(link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch) -> None:
+    begin_at(link, orgs[1])
+    lose_answers(monkeypatch)
+    with pytest.raises(errors.TransactionResolutionUnknown):
+        link.execute("COMMIT")
+    with pytest.raises(errors.AdminShutdown):
+        link.execute("SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)")
 
 
 def test_a_session_outlives_the_link_of_its_idle_transaction(
