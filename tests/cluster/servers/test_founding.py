@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import socket
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
@@ -71,7 +72,8 @@ def test_the_first_node_waits_for_all_to_say_that_they_are_new(listeners: list[s
             stack.enter_context(Founding(nodes_at(theirs[third]), addresses[2]).answering(listeners[2]))
         else:
             listeners[2].close()
-        stack.enter_context(mock.patch("phantomdb.server.cluster.founding.time.sleep", side_effect=InterruptedError))
+        clock = stack.enter_context(mock.patch("phantomdb.server.cluster.founding.time", wraps=time))
+        clock.sleep.side_effect = InterruptedError  # in that module alone: other threads sleep too
         with pytest.raises(InterruptedError):
             first.wait()
 
