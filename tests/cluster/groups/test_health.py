@@ -22,7 +22,7 @@ from phantomdb.cluster.replica import LocalReplica
 from phantomdb.cluster.runtime import system_host
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
-from phantomdb.core.errors import DiskFull, InvalidArgument, WritesStopped
+from phantomdb.core.errors import DiskFull, InvalidArgument, PhantomError, WritesStopped
 from phantomdb.core.filesystems import FaultyFileSystem
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.sharding.participant import Participant
@@ -239,15 +239,24 @@ def test_no_row_is_lost_when_all_stores_of_a_group_fail_at_once(
 
 
 def test_damage_at_a_groups_leader_fails_no_read(cluster: Cluster) -> None:
-    damaged = led(cluster, 3)[0]
-    # a flush leaves a memtable until its entries are committed, which those of a new leader may not be yet
-    eventually(lambda: damaged.store.flush() or list(damaged.store.tree.tables()))
-    tables = [Path(damaged.store.path(table_name(table.number))) for table in damaged.store.tree.tables()]
-    for table in tables:
-        with table.open("r+b") as file:
-            file.write(b"\xff" * 32)
-    assert cluster.totals() == (ACCOUNTS, 100 * ACCOUNTS)
-    eventually(lambda: (new := cluster.groups(3).replica(damaged.group)) and new.raft.replica != damaged.raft.replica)
+    """One read may miss the damage: a flush leaves the memtables whose entries are not committed yet, and on a busy
+    machine another replica may lead for a moment. So it reads until the replica is replaced."""
+    damaged = eventually(lambda: led(cluster, 3))[0]
+
+    def is_replaced_after_a_read() -> bool:
+        if damaged.is_leading:
+            damaged.store.flush()
+            for table in damaged.store.tree.tables():
+                with open(damaged.store.path(table_name(table.number)), "r+b") as file:
+                    file.write(b"\xff" * 32)
+        try:
+            assert cluster.totals() == (ACCOUNTS, 100 * ACCOUNTS)
+        except PhantomError as error:  # which eventually() would pass over
+            pytest.fail(f"a read has failed: {error!r}")
+        new = cluster.groups(3).replica(damaged.group)
+        return new is not None and new.raft.replica != damaged.raft.replica
+
+    eventually(is_replaced_after_a_read)
     eventually(cluster.is_whole)
 
 
