@@ -27,6 +27,7 @@ from phantomdb.core.filesystems import FaultyFileSystem
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.store import LocalStore
+from phantomdb.server.cluster.comparison import Comparison
 from phantomdb.server.cluster.metrics import ClusterMetrics
 from phantomdb.server.parts import application
 from tests.support.cluster.servers import Nearby, eventually, status
@@ -238,9 +239,10 @@ def test_no_row_is_lost_when_all_stores_of_a_group_fail_at_once(
     eventually(cluster.is_whole)
 
 
-def test_damage_at_a_groups_leader_fails_no_read(cluster: Cluster) -> None:
-    """One read may miss the damage: a flush leaves the memtables whose entries are not committed yet, and on a busy
-    machine another replica may lead for a moment. So it reads until the replica is replaced."""
+def test_damage_at_a_groups_leader_fails_no_read(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    """One read may miss the damage: a compaction that is under way replaces the tables with sound ones. So it goes
+    on until the replica is replaced."""
+    monkeypatch.setattr(Comparison, "_compare", lambda *_: None)  # which would find the damage, too
     damaged = eventually(lambda: led(cluster, 3))[0]
 
     def is_replaced_after_a_read() -> bool:
