@@ -427,8 +427,8 @@ class GroupManager:
         if wanted > (made.replica if made else 0):
             if not self.splits.must_wait(group, wanted):
                 self._make(group, ReplicaRecord(wanted, group.hash_slot_count))
-        elif made and wanted == made.replica:
-            self._missing = self._missing | {group.number: made}
+        elif wanted:  # also an earlier one than the last: the map returns to it when its replacement is given up
+            self._missing = self._missing | {group.number: ReplicaRecord(wanted, group.hash_slot_count)}
 
     def _make(self, group: Group, made: ReplicaRecord) -> None:
         path = self.folders.prepare(group.number, made.replica)

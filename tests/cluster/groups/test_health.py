@@ -10,6 +10,7 @@ from pathlib import Path
 
 import httpx
 import pytest
+from msgspec.structs import replace
 from typer.testing import CliRunner
 
 import phantomdb
@@ -17,7 +18,7 @@ from phantomdb.cli.app import app
 from phantomdb.client.cluster import ask, nodes_at
 from phantomdb.cluster.control import health
 from phantomdb.cluster.faults import Fault, failures_survived
-from phantomdb.cluster.groups import manager
+from phantomdb.cluster.groups import manager, reconciler
 from phantomdb.cluster.replica import LocalReplica
 from phantomdb.cluster.runtime import system_host
 from phantomdb.cluster.store_log import StoreLog
@@ -259,6 +260,25 @@ def test_damage_at_a_groups_leader_fails_no_read(cluster: Cluster, monkeypatch: 
         return new is not None and new.raft.replica != damaged.raft.replica
 
     eventually(is_replaced_after_a_read)
+    eventually(cluster.is_whole)
+
+
+@pytest.mark.heavy
+def test_a_replica_that_has_made_way_is_lost_if_the_map_returns_to_it(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The balancer may give up a replacement by a report from before the old replica was removed."""
+    before = next(group for group in cluster.groups(3).map.groups if group.leader != 3)
+    old = cluster.groups(3).replica(before.number).raft.replica
+    during = before.without(old).with_replica_on(3)
+    new = during.replicas[-1]
+    with monkeypatch.context() as slow:
+        slow.setattr(reconciler, "has_caught_up", lambda *_: False)
+        cluster.change_map(lambda known: known.with_group(during))
+        eventually(lambda: (held := cluster.groups(3).replica(before.number)) and held.raft.replica == new)
+        cluster.change_map(lambda known: known.with_group(replace(during, replicas=before.replicas, leaving=(new,))))
+        eventually(lambda: new not in cluster.leader(before.number).raft.members.all)
+    eventually(lambda: (held := cluster.groups(3).replica(before.number)) and held.raft.replica > new)
     eventually(cluster.is_whole)
 
 
