@@ -351,6 +351,7 @@ class Raft(RaftState):
         self.term, self.vote = term, vote
         self.save()
         self._shared = self.committed  # with a new leader, only that is certain
+        self._is_lost = True  # the earlier term's leader is worth no wait, should this election fail
 
     def _become_pre_candidate(self, now: float, reason: str) -> None:
         if self.role is not Role.PRE_CANDIDATE:

@@ -220,6 +220,7 @@ def fail_syncs(monkeypatch: pytest.MonkeyPatch, replicas: list[LocalReplica]) ->
 def test_a_failed_store_ends_only_its_replica_which_is_made_anew(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(manager, "REOPEN_S", 120)  # else a slow election makes the node open the failed store again
     failed = led(cluster, 3)[0]
     fail_syncs(monkeypatch, [failed])
     change_all(cluster)

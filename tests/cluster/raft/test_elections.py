@@ -289,6 +289,27 @@ def test_followers_of_a_dead_leader_campaign_one_after_the_other() -> None:
     assert group.now - began < group.settings.election_min_s + group.settings.heartbeat_s
 
 
+def test_nobody_waits_for_a_resigned_leader_whose_successor_has_the_shorter_log() -> None:
+    """The leader chooses by what is acknowledged, and so does not know of an entry that has just arrived."""
+    group = Group(held_up_s=5.0)
+    group.campaign(1)
+    group.beat()
+    group.commit(1, b"a")
+    appends = group.turn(1).messages
+    (take_over,) = group[1].resign(group.now)
+    other = 5 - take_over.to
+    for message in [*(append for append in appends if append.to == other), take_over]:
+        group[message.to].step(message, group.now)
+    began = group.now
+    while not group.leaders():
+        group.wait(0.03)
+        for replica in (2, 3):
+            group[replica].tick(group.now)
+        group.exchange((2, 3))
+    assert group.leaders() == [other] and group.data(take_over.to) == [b"a"]
+    assert group.now - began < 2 * group.settings.election_max_s
+
+
 def test_a_late_heartbeat_from_a_lost_leader_does_not_prevent_a_campaign() -> None:
     group = Group(held_up_s=5.0)
     group.campaign(1)
