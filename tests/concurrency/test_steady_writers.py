@@ -19,7 +19,7 @@ from phantomdb.core.storage import transactions
 from phantomdb.core.storage.locks import holder
 from tests.support.query.fragments import Twins, twins_of
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.own_store("LocalGroups needs the files of the root")]
 
 ROWS, TENANTS = 400, 20
 TABLE = f"""

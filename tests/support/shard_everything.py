@@ -49,6 +49,8 @@ SKIPPED = {
     "test_a_large_join_takes_the_vector_executor": _FRAGMENTS,
     "test_the_row_executor_gives_up_a_run": _FRAGMENTS,
     "test_members_of_jsonb_keep_a_query": _FRAGMENTS,
+    "test_a_plain_query_with_parameters_stays": _FRAGMENTS,
+    "test_a_result_that_duckdb_would_ask_us_to_compute": _FRAGMENTS,
     "test_a_join_with_an_equality_is_left": _FRAGMENTS,
     "test_a_large_join_does_not_fail_for_rows": _FRAGMENTS,
     "test_a_condition_guards_the_next_one_in_a_large": _FRAGMENTS,
