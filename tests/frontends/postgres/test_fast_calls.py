@@ -141,7 +141,11 @@ def threads_taken(admission: Admission, call: Callable[[], object]) -> int:
         ("SELECT id FROM t WHERE id::text NOT LIKE '" + 40 * "%_" + "' AND id < {}", False),
         ("SELECT length(lpad(to_char(n, '9'), 3)) FROM t WHERE id::text ~ '^(1|2)+$' AND id < {}", True),
         ("SELECT e::int FROM t, jsonb_array_elements(to_jsonb(ARRAY[n] || id)) e WHERE e @> e AND id < {}", True),
-        ("SELECT count(*) FROM generate_series(1, 100 * {})", True),
+        pytest.param(
+            "SELECT count(*) FROM generate_series(1, 100 * {})",
+            True,
+            marks=pytest.mark.own_store("without a table it runs in its session, which is inline only at the owner"),
+        ),
         ("SELECT count(*) FROM generate_series(1, 1000 * {})", False),
         ("SELECT length(normalize(n::text, NFC)) FROM t WHERE id < {}", False),
         ("SELECT sum(id) OVER (ROWS 1 PRECEDING) FROM t WHERE id < {}", False),
