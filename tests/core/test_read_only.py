@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -64,14 +64,12 @@ def test_reading_changes_nothing(folder: Path) -> None:
 
 @pytest.mark.slow
 def test_a_folder_of_another_user_can_be_read(folder: Path) -> None:
-    for path in (folder, *folder.iterdir()):
-        path.chmod(0o555 if path.is_dir() else 0o444)
-    for parent in folder.parents:
-        if parent.stat().st_uid == os.getuid() and parent != Path("/"):
-            parent.chmod(parent.stat().st_mode | 0o055)
-    done = subprocess.run([sys.executable, "-c", READ, folder], capture_output=True, text=True, check=False)
-    folder.chmod(0o755)
-    assert done.stdout == f"(2, 'pot') True {folder}\n", done.stderr
+    with tempfile.TemporaryDirectory(dir="/tmp") as public:  # each start of pytest makes its own folders private
+        copy = shutil.copytree(folder, Path(public, "data"))
+        for path in (copy.parent, copy, *copy.iterdir()):
+            path.chmod(0o555 if path.is_dir() else 0o444)
+        done = subprocess.run([sys.executable, "-c", READ, copy], capture_output=True, text=True, check=False)
+    assert done.stdout == f"(2, 'pot') True {copy}\n", done.stderr
 
 
 def test_a_writer_keeps_read_only_openers_out(folder: Path, tmp_path: Path) -> None:
