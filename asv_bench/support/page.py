@@ -10,8 +10,8 @@ from asv_bench.benchmarks.headlines import HEADLINES, Headline
 ROOT = Path(__file__).resolve().parents[2]
 PAGE, CHART = (ROOT / "docs" / "reference" / name for name in ("benchmarks.md", "peers.svg"))
 BARS = {  # no script can measure the first two again
-    "14 applications, median": Headline("PostgreSQL", "untuned", "median", compares_times=True),
-    "14 applications, worst": Headline("PostgreSQL", "untuned", "worst", compares_times=True),
+    "5 applications, median": Headline("PostgreSQL", "untuned", "median", compares_times=True),
+    "5 applications, worst": Headline("PostgreSQL", "untuned", "worst", compares_times=True),
     **HEADLINES,
 }
 WIDTH, LEFT, TOP, ROW, BARS_WIDTH = 740, 330, 44, 26, 360
