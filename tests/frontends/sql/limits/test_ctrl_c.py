@@ -28,13 +28,17 @@ STATE = "SELECT current_user, current_setting('app.place'), sum(balance) FROM ac
 
 def is_interrupted(work: Callable[[], object], step: int) -> bool:
     """Raises KeyboardInterrupt at one of the places where Python looks for signals: as a function begins, or after a
-    built-in one. False: the work has fewer steps."""
+    built-in one. False: the work has fewer steps.
+
+    The return of `__enter__` is left out. Only Python 3.14 looks there, by a fault that no `with` survives:
+    https://github.com/python/cpython/issues/148874"""
     steps, is_raised = count(), False
 
-    def interrupt(frame: FrameType, event: str, _argument: object) -> None:
+    def interrupt(frame: FrameType, event: str, called: object) -> None:
         nonlocal is_raised
         is_ours = frame.f_globals["__name__"].startswith("phantomdb.") and frame.f_code.co_name != "__del__"
-        if is_ours and event in ("call", "c_return") and next(steps) == step:
+        is_place = event == "call" or (event == "c_return" and getattr(called, "__name__", "") != "__enter__")
+        if is_ours and is_place and next(steps) == step:
             is_raised = True
             raise KeyboardInterrupt
 
