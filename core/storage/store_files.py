@@ -23,6 +23,7 @@ from phantomdb.core._ext.storage.log.replay import recover
 from phantomdb.core._ext.storage.sstable.table import TableHandle
 from phantomdb.core.errors import (
     CorruptionError,
+    DatabaseClosed,
     FileAlreadyExists,
     FileMissing,
     ForkedProcess,
@@ -476,7 +477,8 @@ class StoreFiles:
     def _release(self, log_is_empty: bool) -> None:
         try:
             self.engine.close(log_is_empty and not self.is_lost)
-            with contextlib.suppress(StorageError):  # the next opening retries it
+            # The next opening retries it. DatabaseClosed: an interrupted close has already released the folder.
+            with contextlib.suppress(StorageError, DatabaseClosed):
                 for name in self.file_system.list_dir(self.directory):
                     if (file := numbered(name)) is not None and file.kind == "run":  # of transactions left open
                         self.file_system.unlink(self.path(name))

@@ -250,6 +250,16 @@ def test_closing_goes_on_after_ctrl_c(tmp_path: Path, delay_s: float) -> None:
         assert sum(1 for _ in again.kv.scan()) == 100_000
 
 
+def test_closing_goes_on_after_ctrl_c_at_its_very_end(tmp_path: Path) -> None:
+    db = phantomdb.open(tmp_path)
+    db.kv.put(b"a", b"b")
+    db.store.close()
+    db.store._is_released = False  # as a signal leaves it that comes while the folder's lock is released
+    db.close()
+    with phantomdb.open(tmp_path) as again:
+        assert again.kv.get(b"a") == b"b"
+
+
 @pytest.mark.slow
 def test_a_closed_database_leaves_nothing_in_memory(tmp_path: Path) -> None:
     """Whatever languages have kept for it: a process may open thousands, one after the other."""
