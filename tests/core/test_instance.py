@@ -233,6 +233,7 @@ def test_a_statement_leaves_no_transaction_to_the_garbage_collector(text: str) -
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("ctrl_c")
+@pytest.mark.skipif(sys.version_info[:2] == (3, 14), reason="there a signal can leave the lock of a `with` held")
 @pytest.mark.parametrize("delay_s", [0.0, 0.02, 0.1])
 def test_closing_goes_on_after_ctrl_c(tmp_path: Path, delay_s: float) -> None:
     db = phantomdb.open(tmp_path, durability="none", memtable_bytes=64 << 20)
