@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from phantomdb.cluster.frames import HASH_SLOT_COUNT, GroupNumber
 from phantomdb.cluster.members import SERIAL_STEP, node_of
-from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, RetryableConflict
+from phantomdb.core.storage.snapshots import local_snapshot
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.participant import Participant
@@ -133,7 +133,7 @@ def decode(data: bytes | None) -> GroupMap:
 
 def stored(root: LocalStore) -> bytes | None:
     """Return the encoded map as this replica of the root has it, or None if there is none."""
-    with KeySpace(root.engine, PREFIX).snapshot_at(root.engine.visible_timestamp) as snapshot:
+    with local_snapshot(root.engine, PREFIX) as snapshot:
         return snapshot.get(KEY)
 
 

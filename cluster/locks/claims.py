@@ -21,8 +21,8 @@ from phantomdb.cluster.groups.map import PREFIX
 from phantomdb.cluster.locks.messages import CLAIM_TIMEOUTS, LEASE_S
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.requests import report
-from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, PhantomError
+from phantomdb.core.storage.snapshots import local_snapshot
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.agent import Agent
@@ -34,7 +34,7 @@ RETRY_S = 0.5  # after a write that was refused
 
 
 def _stored(root: LocalStore) -> dict[int, int]:
-    with KeySpace(root.engine, PREFIX).snapshot_at(root.engine.visible_timestamp) as snapshot:
+    with local_snapshot(root.engine, PREFIX) as snapshot:
         data = snapshot.get(KEY)
     try:
         return msgspec.msgpack.decode(data, type=dict[int, int]) if data else {}

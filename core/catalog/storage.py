@@ -64,6 +64,7 @@ from phantomdb.core.catalog.resolved.holders import holders, with_holders
 from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTooOld
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_VERSION
+from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
@@ -388,10 +389,10 @@ class CatalogCache:
 
     def local(self) -> Catalog:
         """The newest committed catalog that this node has. It asks no other node, so it never waits, and may lag."""
-        if not (timestamp := self._store.engine.visible_timestamp):
+        if not self._store.engine.visible_timestamp:
             return self._newest.catalog
-        with self._keys.snapshot_at(timestamp) as snapshot:
-            return self._cached_or_loaded(snapshot)
+        with local_snapshot(self._store.engine, CATALOG_PREFIX) as snapshot:
+            return self.as_of(snapshot.timestamp)
 
     def learn_from(self, original: CatalogCache) -> None:
         """Spares the copy of a database the loading of the catalog, if it has the version that the original has."""

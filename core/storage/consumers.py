@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core.storage.snapshots import local_snapshot
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.engine import Engine
@@ -42,9 +42,9 @@ def without_history(key: bytes, value: bytes) -> tuple[bytes, bytes]:
 
 def stored_positions(engine: Engine) -> list[int]:
     """The positions of all consumers as this node has them, in ascending order. It asks no other node."""
-    if not (timestamp := engine.visible_timestamp):
+    if not engine.visible_timestamp:
         return []
-    with KeySpace(engine, PREFIX).snapshot_at(timestamp) as snapshot:
+    with local_snapshot(engine, PREFIX) as snapshot:
         return sorted([decode(value).position for _, value in snapshot.scan(FIRST_KEY, END_KEY)])
 
 

@@ -23,6 +23,7 @@ from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.storage.file_names import HISTORY
+from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.core.storage.stored_options import PREFIX
 from phantomdb.core.storage.timestamps import clock_ts
 
@@ -158,7 +159,7 @@ def _home(files: FileSystem, folder: str) -> Home:
 
 
 def _shared(store: StoreFiles) -> History | None:
-    with KeySpace(store.engine, PREFIX).snapshot_at(store.engine.visible_timestamp) as snapshot:
+    with local_snapshot(store.engine, PREFIX) as snapshot:
         return _decode(snapshot.get(KEY) or b"")
 
 

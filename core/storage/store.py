@@ -21,6 +21,7 @@ from phantomdb.core.storage import picker, stored_options
 from phantomdb.core.storage.background import Background
 from phantomdb.core.storage.file_names import COLUMN_COPIES, OPTIONS
 from phantomdb.core.storage.limits import FORMAT_VERSION
+from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.core.storage.store_files import StoreFiles
 from phantomdb.core.storage.stored_options import StoredOptions
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
@@ -130,7 +131,7 @@ class LocalStore(StoreFiles):
 
     def follow_options(self) -> None:
         """Takes the options of the cluster, if they are newer than the stored ones."""
-        with KeySpace(self.engine, stored_options.PREFIX).snapshot_at(self.engine.visible_timestamp) as snapshot:
+        with local_snapshot(self.engine, stored_options.PREFIX) as snapshot:
             data = snapshot.get(stored_options.KEY)
         if data is not None:
             self._store_options(stored_options.decode(data, self.path(OPTIONS)))

@@ -261,7 +261,7 @@ class TransactionState(TransactionFields):
     def _with_newest_rights(self, rows: RowTransaction, catalog: Catalog) -> Catalog:
         catalogs, transaction = self._tables.catalogs, rows.transaction
         # This asks no other node: a follower has caught up before the statement.
-        newest = catalogs.unchanged() or catalogs.as_of(self.store.engine.visible_timestamp)
+        newest = catalogs.unchanged() or catalogs.local()
         if newest.version == catalog.stored_version or self._followed == (catalog.version, newest.version):
             return catalog
         from phantomdb.core.access.newer_rights import with_newer_rights

@@ -22,6 +22,7 @@ from phantomdb.core._ext.sharding.leading import LeadingEngine
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.storage.checkpoint import checkpoint
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT
+from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.core.storage.tree import LogStart, Tree
 
 if TYPE_CHECKING:
@@ -60,8 +61,10 @@ def last_split(store: LocalStore, group: int, snapshot: int = 0) -> Split | None
 
 def committed_split(store: LocalStore, group: int) -> Split | None:
     """Returns the last split that this replica knows to be committed, or None."""
-    visible = store.engine.visible_timestamp
-    return last_split(store, group, visible) if visible else None
+    if not store.engine.visible_timestamp:
+        return None
+    with local_snapshot(store.engine, 0) as held:
+        return last_split(store, group, held.timestamp)
 
 
 def hash_slots_at(store: LocalStore, group: int, snapshot: int = 0) -> range:

@@ -13,6 +13,7 @@ from phantomdb.core._ext.sharding.own_data import own_rows
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.storage.sharding.participant import OUTCOMES, PREPARED, prepared_stamps
 from phantomdb.core.storage.sharding.rules import PLACED, TABLES
+from phantomdb.core.storage.snapshots import local_snapshot
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
@@ -37,9 +38,8 @@ def sync_point_of(store: LocalStore, is_root: bool) -> SyncPoint | None:
     just above their stamps.
 
     Return None while a large transaction of the root is still being written at a timestamp in the past."""
-    index = store.engine.visible_timestamp
-    with KeySpace(store.engine, PREPARED[0]).snapshot_at(index) as snapshot:
-        stamps = prepared_stamps(snapshot.scan())
+    with local_snapshot(store.engine, PREPARED[0]) as snapshot:
+        index, stamps = snapshot.timestamp, prepared_stamps(snapshot.scan())
     return None if is_root and stamps else SyncPoint(index, min([index, *filter(None, stamps)]))
 
 

@@ -21,6 +21,7 @@ from phantomdb.cluster.groups.map import GroupMap, Phase
 from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding import moves
+from phantomdb.core.storage.snapshots import local_snapshot
 
 if TYPE_CHECKING:
     from phantomdb.cluster.groups.manager import GroupManager
@@ -105,10 +106,16 @@ class Sharding:
             group_map = self._groups.change(replace(group_map, phase="rewriting"))
         if self._thread and self._thread.is_alive():
             return
-        engine = self._groups.node.root.store.engine
-        if group_map.phase == "rewriting" or (engine.has_rules and moves.pending(engine, engine.visible_timestamp)):
+        if group_map.phase == "rewriting" or self._has_moves():
             self._thread = threading.Thread(target=self._finish, name="phantomdb-spread", daemon=True)
             self._thread.start()
+
+    def _has_moves(self) -> bool:
+        engine = self._groups.node.root.store.engine
+        if not engine.has_rules:
+            return False
+        with local_snapshot(engine, 0) as held:
+            return bool(moves.pending(engine, held.timestamp))
 
     def _finish(self) -> None:
         try:
