@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core.catalog.objects import Domain, Table, View
+from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, VOLATILE, traits_of
 from phantomdb.core.plans.rewrite import parts_among, walk
@@ -45,8 +45,7 @@ def _traits(waiting: list[plan.Part], policies: list[plan.Part], catalog: Catalo
     while waiting:
         traits |= traits_of((tree := waiting.pop(),))
         if not has_containers and (has_containers := _has_containers(tree)):  # the checks of their parts are in no plan
-            domains = [item for item in catalog.objects.values() if type(item) is Domain]
-            waiting += [check.condition.bound for domain in domains for check in domain.checks]
+            waiting += [check.condition.bound for domain in catalog.all_domains for check in domain.checks]
         for part in parts_among(tree, _SCANS):
             if (number := part.table if isinstance(part, plan.Scan) else part.view) not in seen:
                 seen.add(number)

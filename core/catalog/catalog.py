@@ -99,6 +99,7 @@ class Catalog:
     had or will have."""
 
     __slots__ = (
+        "_domains",
         "_extensions",
         "_function_count",
         "_functions",
@@ -129,6 +130,7 @@ class Catalog:
         self.mentions: dict[bool, Mentions] = {}
         items = list(objects)
         self._operators = [item for item in items if isinstance(item, Operator)]  # few, and mostly none
+        self._domains = [item for item in items if isinstance(item, Domain)]
         self._has_roles = any(isinstance(item, RoleDefinition) for item in items)
         self.objects = PersistentMap((item.id, item) for item in items)
         names: dict[_Name, int] = {}
@@ -370,6 +372,11 @@ class Catalog:
     def domains(self, schema: int) -> list[Domain]:
         return [item for item in self._members(schema) if isinstance(item, Domain)]
 
+    @property
+    def all_domains(self) -> Sequence[Domain]:
+        """Those of all databases, in no order."""
+        return self._domains
+
     def functions(self, schema: int, name: str = "") -> list[Function]:
         """The functions of one name, or all."""
         if not name:
@@ -496,6 +503,10 @@ class Catalog:
         if isinstance(item or old, Operator):
             after._operators = [one for one in self._operators if one.id != number]
             after._operators += [item] if isinstance(item, Operator) else []
+        after._domains = self._domains
+        if isinstance(item or old, Domain):
+            after._domains = [one for one in self._domains if one.id != number]
+            after._domains += [item] if isinstance(item, Domain) else []
         after._functions, after._function_count = self._functions, self._function_count
         if isinstance(old, Function):
             after._set_overloads(old, [one for one in self.functions(old.schema, old.name) if one.id != number])

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from decimal import Decimal
-from itertools import chain
+from itertools import chain, product
 from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core._ext.rows.runs.statements import KnownTexts
@@ -478,9 +478,9 @@ def _may_change_collection(statement: parse.Statement, catalog: Catalog) -> bool
     """Looks in all schemas, since sessions with any search path share a template."""
     changes = filter(None, map(parse.change_in, parse.nodes_in(statement.node)))
     names = {change["relation"]["relname"] for change in changes}
-    return bool(names) and any(
-        isinstance(item, Table) and item.is_flexible and item.name in names for item in catalog.objects.values()
-    )
+    schemas = (schema.id for database in catalog.databases() for schema in catalog.schemas(database.id))
+    relations = (catalog.find((schema,), name) for schema, name in product(schemas, names))
+    return any(isinstance(relation, Table) and relation.is_flexible for relation in relations)
 
 
 def _require_parameters(parameters: object) -> None:

@@ -15,7 +15,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.text import sql_text
-from phantomdb.core.catalog.objects import Function, Index, Schema, Table
+from phantomdb.core.catalog.objects import Function, Index, Schema, Table, View
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
@@ -100,8 +100,15 @@ def _read_oid(text: str) -> int:
 def changes_liftable(before: Catalog, after: Catalog) -> bool:
     """Whether a definition may have changed which constants can become parameters."""
     numbers = after.objects.differences(before.objects)
-    old, new = ([catalog.get(number) for number in numbers] for catalog in (before, after))
-    return any(map(_decides_constants, old + new)) or _indexed(old) != _indexed(new)
+    return any(
+        _decides_constants(item) for catalog in (before, after) for item in _reached(catalog, numbers)
+    ) or _indexed_by_name(before, numbers) != _indexed_by_name(after, numbers)
+
+
+def _indexed_by_name(catalog: Catalog, numbers: Iterable[int]) -> set[tuple[int, str, str]]:
+    """Returns (schema, relation, column) for what _indexed() finds behind each of the relations among the ids."""
+    relations = [item for item in map(catalog.get, numbers) if isinstance(item, Table | View)]
+    return {(item.schema, item.name, column) for item in relations for column in _indexed(_reached(catalog, [item.id]))}
 
 
 def _decides_constants(item: object) -> bool:
@@ -111,12 +118,28 @@ def _decides_constants(item: object) -> bool:
 
 
 def _tables(tree: pg.Node, names: Names) -> list[Table]:
-    """Returns the tables of the search path, and of the schemas that the statement names."""
-    relations = [change["relation"] if (change := change_in(node)) else node.get("RangeVar") for node in nodes_in(tree)]
-    named = {relation["schemaname"] for relation in relations if relation and "schemaname" in relation}
-    schemas = [names.catalog.schema(names.database.id, name) for name in named]
-    numbers = {*names.path(), *[schema.id for schema in schemas if schema is not None]}
-    return [table for number in numbers for table in names.catalog.tables(number)]
+    """Returns the tables that the statement names, also through views. A user's function in FROM may be inlined, and
+    then stands for all tables of the search path."""
+    catalog, path = names.catalog, names.path()
+    named: list[int] = []
+    for node in nodes_in(tree):
+        if (name := change["relation"] if (change := change_in(node)) else node.get("RangeVar")) is not None:
+            schema = catalog.schema(names.database.id, name.get("schemaname", ""))
+            if (relation := catalog.find(path if schema is None else [schema.id], name["relname"])) is not None:
+                named.append(relation.id)
+        elif "RangeFunction" in node and any(_is_routine(inner, names) for inner in nodes_in(node)):
+            named += [table.id for number in path for table in catalog.tables(number)]
+    return [item for item in _reached(catalog, named) if isinstance(item, Table)]
+
+
+def _reached(catalog: Catalog, numbers: Iterable[int]) -> list[object]:
+    """Returns the objects with these ids, and all that the views among them read."""
+    waiting, found = list(numbers), dict[int, object]()
+    while waiting:
+        if (number := waiting.pop()) not in found:
+            found[number] = item = catalog.get(number)
+            waiting += item.depends_on if isinstance(item, View) else ()
+    return list(found.values())
 
 
 def _indexed(items: Iterable[object]) -> set[str]:
@@ -142,7 +165,7 @@ class _Finder:
         self.nested: list[pg.A_Const] = []
         self.shown: list[pg.A_Const] = []
         self.inserted: list[pg.A_Const] = []
-        self._catalog, self._path, self._tables, self._shows_types = names.catalog, names.path(), tables, shows_types
+        self._names, self._tables, self._shows_types = names, tables, shows_types
         indexes = [index for table in tables for index in table.indexes]
         predicates = tuple([index.predicate.bound for index in indexes if index.predicate is not None])
         # what these columns are compared with decides whether a partial index serves
@@ -227,7 +250,7 @@ class _Finder:
                 call = function["List"]["items"][0]
                 self.plain += self._taken(_unnested(call), is_shown=self._shows_types)
                 # the arguments of some others, such as read_csv(), decide their columns
-                if _name_called(call).startswith("json") or self._is_routine(call):
+                if _name_called(call).startswith("json") or _is_routine(call, self._names):
                     self._value(call, is_shown=self._shows_types)
         elif (body := node.get("JoinExpr")) is not None:
             self._source(body["larg"])
@@ -284,7 +307,7 @@ class _Finder:
         elif "A_Const" in node:
             self.nested += self._taken([node], is_shown=is_shown)
         elif not _needs_constants(node):
-            is_shown = is_shown and not self._is_routine(node)
+            is_shown = is_shown and not _is_routine(node, self._names)
             for operand in _operands(node):
                 self._value(operand, is_shown=is_shown)
 
@@ -307,18 +330,18 @@ class _Finder:
 
     @cached_property
     def _has_parts(self) -> bool:
-        """Whether any table has an index that serves `@>` only by a part of a constant."""
-        tables = [item for item in self._catalog.objects.values() if isinstance(item, Table)]
-        return any(_is_of_parts(index) for table in tables for index in table.indexes)
+        """Whether one of the tables has an index that serves `@>` only by a part of a constant."""
+        return any(_is_of_parts(index) for table in self._tables for index in table.indexes)
 
-    def _is_routine(self, node: pg.Node) -> bool:
-        """Whether it calls a user's function."""
-        if "FuncCall" not in node or not self._catalog.has_functions:
-            return False
-        *schemas, name = names_of(node["FuncCall"]["funcname"])
-        if schemas:
-            return schemas[-1] != "pg_catalog"
-        return any(self._catalog.functions(schema, name) for schema in self._path)
+
+def _is_routine(node: pg.Node, names: Names) -> bool:
+    """Whether it calls a user's function."""
+    if "FuncCall" not in node or not names.catalog.has_functions:
+        return False
+    *schemas, name = names_of(node["FuncCall"]["funcname"])
+    if schemas:
+        return schemas[-1] != "pg_catalog"
+    return any(names.catalog.functions(schema, name) for schema in names.path())
 
 
 def _is_of_parts(index: Index) -> bool:

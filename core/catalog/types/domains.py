@@ -112,8 +112,7 @@ def users(catalog: Catalog, domain: int) -> Iterator[tuple[Table, Column]]:
 
 def _derived(catalog: Catalog, base: Domain) -> list[Domain]:
     """The domains that were declared over this one. They have copies of its checks."""
-    domains = [item for item in catalog.objects.values() if isinstance(item, Domain)]
-    return [one for one in domains if one.base_domain == base.id and one.type.element == base.type.element]
+    return [one for one in catalog.all_domains if one.base_domain == base.id and one.type.element == base.type.element]
 
 
 def add_check(catalog: Catalog, domain: Domain, check: Check, *, validates: bool = True) -> Change:

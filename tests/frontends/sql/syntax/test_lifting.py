@@ -215,6 +215,7 @@ def test_a_partial_index_is_used_for_its_own_value(sql: SqlSession) -> None:
     ("definition", "is_kept"),
     [
         ("CREATE TABLE spare (id serial PRIMARY KEY); TRUNCATE spare; CREATE VIEW seen AS TABLE spare", True),
+        ("CREATE VIEW seen AS TABLE item", False),
         ("CREATE INDEX ON item (id) WHERE n = 3", False),
         ("CREATE INDEX CONCURRENTLY ON item (id) WHERE n = 3", False),
         ("DO 'BEGIN CREATE INDEX ON item (id) WHERE n = 3; END'", False),
@@ -229,6 +230,38 @@ def test_constants_are_lifted_anew_only_after_a_definition_that_may_need_them(
     sql.execute(definition)
     general = sql.generalized("SELECT id FROM item WHERE n = 3")
     assert (general is not None) is (is_kept and sql.session.engine.shortcuts.are_on)
+
+
+@pytest.mark.parametrize(
+    ("source", "is_kept"),
+    [
+        ("item", True),
+        ("public.item", True),
+        ("outer_view", True),
+        ("other.seen", True),
+        ("items()", True),
+        ("tag", False),
+    ],
+)
+def test_a_constant_stays_for_the_partial_indexes_of_only_the_tables_that_are_read(
+    sql: SqlSession, source: str, is_kept: bool
+) -> None:
+    sql.execute("""
+        CREATE SCHEMA other; CREATE VIEW other.seen AS TABLE item; CREATE VIEW outer_view AS TABLE other.seen;
+        CREATE FUNCTION items() RETURNS SETOF item STABLE LANGUAGE sql AS 'TABLE item';
+        CREATE TABLE tag (n integer, name text)""")
+    for value in range(3):
+        general = sql.generalized(f"SELECT n FROM {source} WHERE n = {value} AND name = 'w{value}'")
+    assert (general is None or "'w2'" in general.text) is is_kept
+
+
+def test_constants_are_lifted_anew_after_a_table_has_taken_the_name_of_another(sql: SqlSession) -> None:
+    sql.execute("CREATE TABLE tag (name text); CREATE TABLE next_tag (name text PRIMARY KEY)")
+    for value in range(20):
+        general = sql.generalized(f"SELECT name FROM tag WHERE name ~ '^w{value}'")
+    assert general is not None
+    sql.execute("ALTER TABLE tag RENAME TO old_tag; ALTER TABLE next_tag RENAME TO tag")
+    assert not any(sql.generalized(f"SELECT name FROM tag WHERE name ~ '^w{value}'") for value in range(20))
 
 
 def test_errors_have_their_place_in_the_text(sql: SqlSession) -> None:
