@@ -119,13 +119,13 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return self._insert_constants(shape, rows)
         if len(constants) >= LONG_LIST and (long := self._listed(text)) is not None:
             with long.placing():
-                return self.execute_stored(long.text, long.lists)
-        return self._generally(text, shape, constants, self.execute_stored)
+                return self._execute_rewritten(long.text, long.lists)
+        return self._generally(text, shape, constants, self._execute_rewritten)
 
     def run_part(self, statement: parse.Statement) -> Result:
         if not (statement.is_about_rows and self.session.engine.shortcuts.are_on):
             return self.run(statement)
-        earlier, text = list(self.notices), self.configuration.text
+        earlier = list(self.notices)
         self.notices.clear()
         try:
             rows = statement.constant_rows
@@ -135,7 +135,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
                 error.position += statement.start
             raise
         finally:
-            self.notices[:0], self.configuration.text = earlier, text
+            self.notices[:0] = earlier
         return self.run(statement) if result is None else result
 
     def _insert_constants(self, shape: str, constants: Sequence[tuple[Constant, ...]]) -> Result | None:
@@ -256,7 +256,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """A collection converts 1.5 and '2024-03-01' for their fields if they are written so, but stores parameters as
         they are."""
         statements = self._plans.statements(text)
-        if len(statements) != 1 or "current_query" in text:
+        if len(statements) != 1:
             return Liftable()
         from phantomdb.frontends.sql.liftable import liftable
 
@@ -280,7 +280,6 @@ class SqlSession(KnownTexts, BaseSqlSession):
             if not is_plain and (result := self._with_frames(text, parameters)) is not None:
                 return result
             parameters = own_values(parameters)
-        self.session.backend.query_text = text
         key = None if self.session.settings.only_executor else fast_key(text, parameters)
         statements = self._statements(text, parameters)
         if len(statements) == 1:
@@ -313,7 +312,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Runs one statement that changes rows for each of `rows`, all or none, and returns how many rows it changed.
         If all values of each parameter have one type, or are None, it binds the statement once."""
         self.notices.clear()
-        statement = self._change_in(text, rows)
+        statement, self.configuration.text = self._change_in(text, rows), text
         if not rows:
             return 0
         self._fast, self._scope = self._plans.fast(self.session), self.session.scope
@@ -348,14 +347,14 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Runs the statement for each row, as parts of one statement: all take effect, or none."""
         for row in rows:  # a value that cannot be sent must not fail the transaction
             parameter_types(statement.parameters, *passed_types(row))
-        return self.session.run_routine(lambda: [self.execute_stored(statement.text, row) for row in rows])
+        return self.session.run_routine(lambda: [self._execute_rewritten(statement.text, row) for row in rows])
 
     def execute_each(self, text: str, rows: Sequence[Parameters]) -> Result:
         """Runs execute_many() with a result, which has the rows of RETURNING."""
         for row in rows:
             if type(row) is not tuple:
                 _require_parameters(row)
-        statement = self._change_in(text, rows)
+        statement, self.configuration.text = self._change_in(text, rows), text
         tag = CHANGES[statement.kind]
         if not rows or "returningList" not in (parse.change_in(statement.node) or ()):
             return Result(tag=tag, row_count=self.execute_many(text, rows))
@@ -434,9 +433,10 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Runs execute(), with the result passed to `use`: the rows of a single query are computed as `use` asks for
         them."""
         self.notices.clear()
+        self.configuration.text = text
         if not parameters and len(text) > LONG_LIST and (long := self._listed(text)) is not None:
             with long.placing():
-                return self.run_with(long.text, long.lists, use)
+                return self._run_with(long.text, long.lists, use)
         parameters = own_values(parameters)
         if not parameters and self.session.settings.only_executor is None:
             outcome = self._generally(
@@ -452,7 +452,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             statement, values = with_parameter_lists(statements[0], parameters) or (statements[0], parameters)
             if statement.kind == "SelectStmt":
                 return self.stream(statement, use, values)
-        return use(self.execute_stored(text, parameters))
+        return use(self._execute_rewritten(text, parameters))
 
     def live(self, text: str, parameters: Parameters = ()) -> LiveQuery:
         """Returns a query whose result is kept up to date, in a session of its own. Raises FeatureNotSupported if it is

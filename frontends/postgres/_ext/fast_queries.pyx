@@ -446,7 +446,7 @@ cdef class FastQueries:
         cdef bint is_suspended = False
         if request.portal and not self.may_open(request, waits):
             return False
-        self.session.backend.sent = request.text
+        self.session.backend.sent = self.session.backend.query_text = request.text
         try:
             if not request.is_simple:
                 if known.reader_needs_context:

@@ -50,6 +50,7 @@ class FastCalls:
         self._answers, self._dispatcher, self._store = peer.fast, peer.dispatcher, calls.database.store
         self._keys = KeySpace(self._store.engine, KV_PREFIX)
         self.statements: dict[int, Prepared | str] = {}  # by their numbers; a text controls the transaction
+        self._texts: dict[int, str] = {}  # for current_query()
         self._scope: object = None  # in which these were learned
         self._state = 0  # of the session
         self._is_inside = False  # it is in a transaction
@@ -90,7 +91,7 @@ class FastCalls:
         """Called when a statement has run. A run with such parameters may then be inline, and has the same columns."""
         prepared: Prepared | None = self._calls.sql.cached(text, parameters) if type(parameters) is list else None
         if prepared is not None and prepared.may_run_inline:
-            self.statements[number] = prepared
+            self.statements[number], self._texts[number] = prepared, text
         elif text in _CONTROL:
             self.statements[number] = text
 
@@ -106,12 +107,14 @@ class FastCalls:
     # ---------------------------------------------------------------- the calls; each takes its number first
 
     def _run(self, number: int, statement: object, parameters: object) -> _Outcome:
-        prepared = self.statements.get(statement) if type(statement) is int else None
-        if prepared is None or type(parameters) is not list:
+        if type(statement) is not int or type(parameters) is not list:
+            return None
+        if (prepared := self.statements.get(statement)) is None:
             return None
         if isinstance(prepared, str):
             return self._control(prepared)
         calls, direct = self._calls, prepared.direct
+        self._session.backend.query_text = self._texts[statement]
         if self._is_inside or (direct is not None and direct.apply is None):
             result = prepared.run_inline(self._session, parameters)
             return None if result is None else self._answer(result)

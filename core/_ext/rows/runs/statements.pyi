@@ -87,3 +87,4 @@ class KnownTexts(TextRuns):
     notices: list[str]
     def execute_stored(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
         """Runs the statements of a text; gives the result of the last."""
+    def _execute_rewritten(self, text: str, parameters: Sequence[object] | Mapping[str, object]) -> Result: ...

@@ -386,8 +386,17 @@ cdef class KnownTexts(TextRuns):
         """Runs the statements of a text; gives the result of the last, with its values as they are stored."""
         return self.run_text(text, parameters)
 
+    def _execute_rewritten(self, text, parameters):
+        """Runs execute_stored() for a text that stands for the client's, which current_query() goes on giving."""
+        return self.find_and_run(<SessionFields?> self.session, text, parameters)
+
     cdef object run_text(self, text, parameters):
         cdef SessionFields session = <SessionFields?> self.session
+        session.backend.query_text = text
+        return self.find_and_run(session, text, parameters)
+
+    @cython.final
+    cdef inline object find_and_run(self, SessionFields session, text, parameters):
         cdef ParameterOrder order
         cdef bint is_named = type(parameters) is dict
         if self.notices is not None and PyList_GET_SIZE(self.notices):
@@ -396,7 +405,6 @@ cdef class KnownTexts(TextRuns):
             self._fast, self._scope = self._plans.fast(session), session.scope
         if session._settings.only_executor is None and (
                 is_named or type(parameters) is tuple or type(parameters) is list):
-            session.backend.query_text = text
             if not (len(<tuple> parameters) if type(parameters) is tuple else len(parameters)):
                 if (result := self.run_known(session, text, ())) is None:
                     result = self._execute_lifted(text)

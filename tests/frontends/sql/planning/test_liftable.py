@@ -75,6 +75,7 @@ def own_answers(sql: SqlSession, some: list[str]) -> list[object]:
         "SELECT id FROM item WHERE 'w§' IS NULL OR name LIKE '%' || 'w§' || '%' ORDER BY id",
         "UPDATE item SET name = name || '§' WHERE id = 1 RETURNING name",
         "EXECUTE scaled(§, 1.§)",
+        "SELECT price AS of_current_query FROM item WHERE id = §",
         "SELECT id FROM item WHERE day < DATE '2024-01-01' + INTERVAL '§' DAY ORDER BY id",
         "SELECT day + INTERVAL '§ hours', TIMESTAMP(0) '2024-01-01 10:00:00.§', char '§', varchar(1) '§' FROM item",
         "SELECT sum(id * §), max(day + §) FROM item",
