@@ -35,7 +35,9 @@ from .cursors.merge cimport merge_cursor
 from .platform cimport (add_u32, condition_wait_ms, load_ptr, load_u32, load_u64, monotonic_ns, mutex_lock,
                         mutex_unlock, sub_u32)
 from .status cimport CLOSED, FEED_LOST, NO_MEMORY, NO_OFFSET, fail, raise_status
-from .tree.view cimport Partition, View, view_release, view_retain, view_source_limit, view_sources, view_tombstones
+from .cursors.tombstones cimport WANTS_ALL, TombstoneSearch, tombstone_search
+from .tree.view cimport (Partition, View, view_find_tombstones, view_release, view_retain, view_source_limit,
+                         view_sources)
 
 
 cdef enum:
@@ -199,8 +201,9 @@ cdef class FeedCursor:
         cdef View *view
         cdef Cursor **sources
         cdef Cursor *merged
-        cdef RangeTombstone *tombstones = NULL
-        cdef size_t tombstone_count = 0, i
+        cdef TombstoneSearch search = tombstone_search(NULL, 0, NULL, 0, 0, 0, WANTS_ALL)
+        cdef RangeTombstone *tombstones
+        cdef size_t i
         cdef uint32_t token
         cdef int moved
         cdef dict batches = {}, sizes = {}
@@ -252,17 +255,19 @@ cdef class FeedCursor:
                 with nogil:
                     moved = merged.next(merged)
             if moved >= 0:
-                moved = view_tombstones(view, &tombstones, &tombstone_count)
+                search.after, search.snapshot = from_ts, until_ts
+                moved = view_find_tombstones(view, &search)
             if moved < 0:
                 raise_status(moved)
-            for i in range(tombstone_count):
-                if from_ts < tombstones[i].ts <= until_ts and <uint8_t> tombstones[i].start[0] == self.prefix:
+            tombstones = search.found
+            for i in range(search.count):
+                if <uint8_t> tombstones[i].start[0] == self.prefix:
                     # first in its batch, so that the batch's own writes inside the range survive it
                     batches.setdefault(tombstones[i].ts, []).insert(0, (
                         tombstones[i].start[PREFIX_BYTES:tombstones[i].start_size], None,
                         tombstones[i].stop[PREFIX_BYTES:tombstones[i].stop_size]))
         finally:
-            free(tombstones)
+            free(search.found)
             if merged != NULL:
                 merged.free(merged)
             free(sources)

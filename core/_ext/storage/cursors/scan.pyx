@@ -28,7 +28,8 @@ from ..routed cimport pages_cursor, routes_range, routing_of
 from ..sharding cimport HASH_SLOT_COUNT
 from ..status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
 from ..value_log.values cimport ValuePointer, value_log_read
-from ..tree.view cimport View, view_release, view_retain, view_source_limit, view_sources, view_tombstones
+from ..tree.view cimport View, view_find_tombstones, view_release, view_retain, view_source_limit, view_sources
+from .tombstones cimport WANTS_NEWEST, TombstoneSearch, tombstone_search
 from .watermarks cimport watermarks_find
 
 cdef enum:
@@ -264,7 +265,9 @@ cdef int scan_sources(Scan scan, View *view, Cursor *extra, const RangeTombstone
     cdef Cursor **sources = <Cursor **> malloc(limit * sizeof(Cursor *))
     cdef Cursor *merged
     cdef RangeTombstone *grown
-    cdef size_t tombstone_count = 0
+    cdef TombstoneSearch search = tombstone_search(start.data, start.size, stop.data, stop.size, 0, snapshot,
+                                                   WANTS_NEWEST)
+    cdef size_t tombstone_count
     cdef int count = 0, extra_count = 0
     cdef uint64_t watermark_ts = watermarks_find(&scan.engine.watermarks, start.data, start.size, stop.data, stop.size,
                                                  snapshot)
@@ -280,8 +283,9 @@ cdef int scan_sources(Scan scan, View *view, Cursor *extra, const RangeTombstone
         extra_count = 1
     count = view_sources(view, start.data, start.size, stop.data, stop.size, watermark_ts, SCAN_CACHED_BLOCKS,
                          0 if is_short else SCAN_READAHEAD_BYTES, sources + extra_count)
-    if count >= 0 and view_tombstones(view, &scan.tombstones, &tombstone_count) < 0:
+    if count >= 0 and view_find_tombstones(view, &search) < 0:
         count = NO_MEMORY
+    scan.tombstones, tombstone_count = search.found, search.count
     if count >= 0 and extra_tombstone_count:
         grown = <RangeTombstone *> realloc(scan.tombstones,
                                            (tombstone_count + extra_tombstone_count) * sizeof(RangeTombstone))
@@ -375,7 +379,7 @@ cdef Scan open_scan(Engine engine, uint8_t prefix, object start, object stop, bi
         if status == 0:
             some = scan.view[0]
             if not is_in_root:
-                some.partition_count = some.tombstone_count = 0
+                some.partition_count, some.tombstone_count, some.tombstone_index = 0, 0, NULL
             status = scan_sources(scan, &some, extra, extra_tombstones, extra_tombstone_count, &low, &high, reverse,
                                   snapshot, limit is not None and limit <= 1000)
             extra = NULL

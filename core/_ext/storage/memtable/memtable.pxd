@@ -15,6 +15,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef
+from ..cursors.tombstones cimport TombstoneIndex, TombstoneSearch
 
 cdef enum:
     MEMTABLE_MAX_HEIGHT = 12
@@ -39,6 +40,7 @@ cdef struct Memtable:
     uint64_t value_bytes             # of all the values it points to; kept by the engine
     RangeTombstone *tombstones       # atomic pointer to an array, replaced as a whole when one is added
     uint32_t tombstone_count         # atomic; store order: array first, then count
+    TombstoneIndex *tombstone_index  # atomic; stored after the count
     # used only by the writer
     uint32_t tombstone_capacity      # of `tombstones`
     void *tombstone_arrays           # all arrays allocated so far, chained; freed with the memtable
@@ -59,6 +61,7 @@ cdef int memtable_insert(Memtable *memtable, const char *key, size_t key_size, u
                          int kind, const char *value, size_t value_size) noexcept nogil
 cdef int memtable_add_tombstone(Memtable *memtable, const char *start, size_t start_size, const char *stop,
                                 size_t stop_size, uint64_t ts) noexcept nogil
+cdef int memtable_find_tombstones(Memtable *memtable, TombstoneSearch *search) noexcept nogil   # as tombstones_find
 # 1: newest version with ts <= snapshot in `out` (may be a delete), borrowed while the memtable lives. 0: none.
 cdef int memtable_get(Memtable *memtable, const char *key, size_t key_size, uint64_t hash_value,
                       uint64_t snapshot, VersionRef *out) noexcept nogil

@@ -28,6 +28,8 @@ from libc.string cimport memcpy, memset
 
 from ..census cimport MEMTABLE, MEMTABLE_CURSOR, count_birth, count_death
 from ..cursors.cursor cimport KEY_SLACK_BYTES, Cursor, RangeTombstone, VersionRef
+from ..cursors.tombstones cimport (TombstoneIndex, TombstoneSearch, tombstone_index_extend, tombstone_index_free,
+                                   tombstones_find)
 from ..hashing cimport key_hash
 from .arena cimport arena_map, arena_unmap
 from .node cimport (HEIGHT_BITS, LINKS_BYTES, MAX_NODE_KEY_BYTES, Node, Version, node_at, node_bytes, node_has_key,
@@ -140,6 +142,7 @@ cdef void memtable_release(Memtable *memtable) noexcept nogil:
         return
     for i in range(memtable.tombstone_count):
         free(memtable.tombstones[i].start)
+    tombstone_index_free(memtable.tombstone_index)
     array = <TombstoneArray *> memtable.tombstone_arrays
     while array != NULL:
         older = array.older
@@ -342,8 +345,16 @@ cdef int memtable_add_tombstone(Memtable *memtable, const char *start, size_t st
     item.stop_size = <uint32_t> stop_size
     item.ts = ts
     store_u32(&memtable.tombstone_count, count + 1)
+    store_ptr(<void **> &memtable.tombstone_index,
+              tombstone_index_extend(memtable.tombstone_index, memtable.tombstones, count + 1))
     _widen_ts_range(memtable, ts)
     return OK
+
+
+cdef int memtable_find_tombstones(Memtable *memtable, TombstoneSearch *search) noexcept nogil:
+    cdef TombstoneIndex *index = <TombstoneIndex *> load_ptr(<void **> &memtable.tombstone_index)
+    cdef uint32_t count = load_u32(&memtable.tombstone_count)
+    return tombstones_find(index, <RangeTombstone *> load_ptr(<void **> &memtable.tombstones), count, search)
 
 
 # ---- point reads

@@ -8,6 +8,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef
+from ..cursors.tombstones cimport TombstoneIndex, TombstoneSearch
 from ..memtable.memtable cimport Memtable
 from ..sstable.table cimport Table
 
@@ -29,6 +30,7 @@ cdef struct View:
     Partition *partitions
     RangeTombstone *tombstones       # of all tables; the keys are borrowed from the tables
     uint32_t tombstone_count
+    TombstoneIndex *tombstone_index
 
 cdef View *view_new(uint32_t partition_count) noexcept nogil           # empty; one reference
 cdef View *view_retain(View *view) noexcept nogil
@@ -58,5 +60,5 @@ cdef int view_changed_range(View *view, const char *start, size_t start_size, co
 cdef size_t view_source_limit(View *view) noexcept nogil
 cdef int view_sources(View *view, const char *start, size_t start_size, const char *stop, size_t stop_size,
                       uint64_t oldest_ts, uint32_t fill_cache, size_t readahead_bytes, Cursor **out) noexcept nogil
-# Tombstones of tables and memtables in one array the caller frees (keys borrowed from the view).
-cdef int view_tombstones(View *view, RangeTombstone **out, size_t *count) noexcept nogil
+# Searches the tombstones of tables and memtables, as tombstones_find. The keys are borrowed from the view.
+cdef int view_find_tombstones(View *view, TombstoneSearch *search) noexcept nogil

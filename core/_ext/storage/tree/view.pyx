@@ -13,11 +13,12 @@ from ..sstable.block cimport KIND_DELETE
 from ..census cimport VIEW, count_birth, count_death
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
 from ..limits cimport MAX_LEVELS
-from ..memtable.memtable cimport (Memtable, memtable_cursor, memtable_get, memtable_prefetch, memtable_release,
-                                  memtable_retain)
+from ..memtable.memtable cimport (Memtable, memtable_cursor, memtable_find_tombstones, memtable_get, memtable_prefetch,
+                                  memtable_release, memtable_retain)
 from ..memtable.slots cimport prefetch_entry
 from ..platform cimport add_u32, load_u32, relaxed_u64, sub_u32
-from ..cursors.read_cursor cimport covering_tombstone
+from ..cursors.tombstones cimport (WANTS_ANY, TombstoneSearch, tombstone_index_extend, tombstone_index_free,
+                                   tombstone_search, tombstones_find)
 from ..status cimport NO_MEMORY, NO_OFFSET, fail
 from ..sstable.table cimport Table, table_get, table_prefetch, table_prefetch_entry, table_release, table_retain
 from ..sstable.cursor cimport tables_cursor
@@ -62,6 +63,7 @@ cdef void view_release(View *view) noexcept nogil:
         free(partition.levels)
     free(view.partitions)
     free(view.tombstones)
+    tombstone_index_free(view.tombstone_index)
     free(view)
     count_death(VIEW)
 
@@ -114,6 +116,7 @@ cdef View *view_with_memtable(View *view, uint32_t index, Memtable *memtable) no
     if _append_tombstones(copy, view.tombstones, view.tombstone_count) < 0:
         view_release(copy)
         return NULL
+    copy.tombstone_index = tombstone_index_extend(NULL, copy.tombstones, copy.tombstone_count)
     return copy
 
 
@@ -140,7 +143,7 @@ cdef int _compare_tombstones(const void *left, const void *right) noexcept nogil
 
 
 cdef void _remove_duplicates(View *view) noexcept nogil:
-    """Every partition stores each range delete, and a read has to look at all of the view's tombstones."""
+    """Every partition stores each range delete."""
     cdef uint32_t i, kept = 1
     if view.tombstone_count < 2:
         return
@@ -167,6 +170,7 @@ cdef int view_gather_tombstones(View *view) noexcept nogil:
                 if _append_tombstones(view, table.tombstones, table.tombstone_count) < 0:
                     return NO_MEMORY
     _remove_duplicates(view)
+    view.tombstone_index = tombstone_index_extend(NULL, view.tombstones, view.tombstone_count)
     return 0
 
 
@@ -266,14 +270,13 @@ cdef void view_prefetch(View *view, uint32_t partition_index, const char *key, s
 cdef bint _is_deleted(View *view, Partition *partition, const char *key, size_t key_size, uint64_t after,
                       uint64_t snapshot) noexcept nogil:
     """Whether a range tombstone of tables or memtables, with a timestamp in (after, snapshot], covers `key`."""
-    cdef uint32_t i, count
-    cdef Memtable *memtable
+    cdef TombstoneSearch search = tombstone_search(key, key_size, key, key_size, after, snapshot, WANTS_ANY)
+    cdef uint32_t i
+    search.includes_stop = True
     for i in range(partition.memtable_count):
-        memtable = partition.memtables[i]
-        count = load_u32(&memtable.tombstone_count)
-        if count and covering_tombstone(memtable.tombstones, count, key, key_size, after, snapshot):
+        if memtable_find_tombstones(partition.memtables[i], &search):
             return True
-    return covering_tombstone(view.tombstones, view.tombstone_count, key, key_size, after, snapshot) != 0
+    return tombstones_find(view.tombstone_index, view.tombstones, view.tombstone_count, &search)
 
 
 cdef inline bint _has_tombstones(View *view, Partition *partition) noexcept nogil:
@@ -372,25 +375,12 @@ cdef int _changed_table(Table *table, const char *start, size_t start_size, cons
     return _changed_in(tables_cursor(&table, 1, 0, 0), start, start_size, stop, stop_size, since)
 
 
-cdef int _changed_tombstone(const RangeTombstone *tombstones, size_t count, const char *start, size_t start_size,
-                            const char *stop, size_t stop_size, uint64_t since) noexcept nogil:
-    cdef const RangeTombstone *tombstone
-    cdef size_t i
-    for i in range(count):
-        tombstone = tombstones + i
-        if (tombstone.ts > since
-                and compare_keys(tombstone.start, tombstone.start_size, tombstone.stop, tombstone.stop_size) < 0
-                and _overlaps(tombstone.start, tombstone.start_size, tombstone.stop, tombstone.stop_size, start,
-                              start_size, stop, stop_size, False)):
-            return 1
-    return 0
-
-
 cdef int view_changed_range(View *view, const char *start, size_t start_size, const char *stop, size_t stop_size,
                             uint64_t since) noexcept nogil:
     cdef Partition *partition
     cdef Memtable *memtable
     cdef uint32_t i, j, k
+    cdef TombstoneSearch search = tombstone_search(start, start_size, stop, stop_size, since, <uint64_t> -1, WANTS_ANY)
     cdef int changed
     if stop != NULL and compare_keys(start, start_size, stop, stop_size) >= 0:
         return 0                     # an empty range cannot change, even under a tombstone
@@ -402,9 +392,6 @@ cdef int view_changed_range(View *view, const char *start, size_t start_size, co
                 changed = _changed_in(memtable_cursor(memtable), start, start_size, stop, stop_size, since)
                 if changed != 0:
                     return changed
-            if memtable.tombstone_count and _changed_tombstone(memtable.tombstones, memtable.tombstone_count,
-                                                               start, start_size, stop, stop_size, since):
-                return 1
         for j in range(partition.level0_count):
             changed = _changed_table(partition.level0[j], start, start_size, stop, stop_size, since)
             if changed != 0:
@@ -414,7 +401,7 @@ cdef int view_changed_range(View *view, const char *start, size_t start_size, co
                 changed = _changed_table(partition.levels[j].tables[k], start, start_size, stop, stop_size, since)
                 if changed != 0:
                     return changed
-    return _changed_tombstone(view.tombstones, view.tombstone_count, start, start_size, stop, stop_size, since)
+    return view_find_tombstones(view, &search)
 
 
 cdef size_t view_source_limit(View *view) noexcept nogil:
@@ -499,25 +486,18 @@ cdef bint _ends_with(const RangeTombstone *run, size_t count, const RangeTombsto
             and _compare_tombstones(&run[count - 1], &end[size - 1]) == 0)
 
 
-cdef int view_tombstones(View *view, RangeTombstone **out, size_t *count) noexcept nogil:
+cdef int view_find_tombstones(View *view, TombstoneSearch *search) noexcept nogil:
     cdef Memtable *fullest = _with_most_tombstones(view)
     cdef Memtable *memtable
-    cdef View gathered               # only its tombstones are used
     cdef uint32_t i, j, size, longest
-    cdef int status
-    gathered.tombstones, gathered.tombstone_count = NULL, 0
-    status = _append_tombstones(&gathered, view.tombstones, view.tombstone_count)
+    cdef int status = tombstones_find(view.tombstone_index, view.tombstones, view.tombstone_count, search)
     if fullest != NULL:
         longest = load_u32(&fullest.tombstone_count)        # a writer may add more meanwhile
-        status = status or _append_tombstones(&gathered, fullest.tombstones, longest)
+        status = status or memtable_find_tombstones(fullest, search)
         for i in range(view.partition_count):
             for j in range(view.partitions[i].memtable_count):
                 memtable = view.partitions[i].memtables[j]
                 size = load_u32(&memtable.tombstone_count)
                 if size and not _ends_with(fullest.tombstones, longest, memtable.tombstones, size):
-                    status = status or _append_tombstones(&gathered, memtable.tombstones, size)
-    if status < 0:
-        free(gathered.tombstones)
-        gathered.tombstones, gathered.tombstone_count = NULL, 0
-    out[0], count[0] = gathered.tombstones, gathered.tombstone_count
+                    status = status or memtable_find_tombstones(memtable, search)
     return status

@@ -1,0 +1,1 @@
+"""The index of range tombstones. Nothing here is called from Python."""
