@@ -22,7 +22,7 @@ OPENING = {
     "core._ext.storage": """
         budget census constants control cursors disk engine guard hashing keys keyspace log memtable replicas routed
         sstable status transactions tree value_log""",
-    "core._ext.storage.cursors": "gaps merge read_cursor scan",
+    "core._ext.storage.cursors": "gaps merge read_cursor scan tombstones",
     "core._ext.storage.disk": "bridge files folders",
     "core._ext.storage.log": "cut reader recovery replay segments writer",
     "core._ext.storage.memtable": "arena memtable sort",
@@ -35,8 +35,8 @@ OPENING = {
     "core._ext.storage.value_log": "values",
     "core.catalog": "keys upkeep",
     "core.storage": """
-        background consumers file_names limits locks manifest picker reserve store store_files stored_options term
-        timestamps transactions tree""",
+        background consumers file_names limits locks manifest picker reserve snapshots store store_files stored_options
+        term timestamps transactions tree""",
     "core.storage.locks": "holder modes table",
     "core.support": """clock declarations hints machine resource shortcuts standard_files stopping structs system
         thread_locals""",
