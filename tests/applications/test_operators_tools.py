@@ -38,7 +38,9 @@ def target(request: pytest.FixtureRequest) -> Iterator[str]:
 
 def pgloader(folder: Path, *arguments: str) -> str:
     command = ["pgloader", "--root-dir", str(folder), *arguments]
-    return subprocess.run(command, capture_output=True, text=True, check=True, cwd=folder).stdout
+    done = subprocess.run(command, capture_output=True, text=True, check=False, cwd=folder)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
 
 
 @pytest.mark.needs("pgloader")
