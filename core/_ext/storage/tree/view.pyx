@@ -338,17 +338,6 @@ cdef int view_changed_key(View *view, uint32_t partition_index, const char *key,
     return _has_tombstones(view, partition) and _is_deleted(view, partition, key, key_size, since, latest)
 
 
-cdef bint _overlaps(const char *a_start, size_t a_start_size, const char *a_stop, size_t a_stop_size,
-                    const char *start, size_t start_size, const char *stop, size_t stop_size,
-                    bint stop_inclusive) noexcept nogil:
-    """[a_start, a_stop] or [a_start, a_stop) against [start, stop); NULL stop: open."""
-    cdef int order
-    if stop != NULL and compare_keys(a_start, a_start_size, stop, stop_size) >= 0:
-        return False
-    order = compare_keys(a_stop, a_stop_size, start, start_size)
-    return order > 0 or (order == 0 and stop_inclusive)
-
-
 cdef int _changed_in(Cursor *cursor, const char *start, size_t start_size, const char *stop, size_t stop_size,
                      uint64_t since) noexcept nogil:
     """Whether the cursor meets a version newer than `since` in the range; frees the cursor."""
@@ -369,8 +358,8 @@ cdef int _changed_in(Cursor *cursor, const char *start, size_t start_size, const
 
 cdef int _changed_table(Table *table, const char *start, size_t start_size, const char *stop, size_t stop_size,
                         uint64_t since) noexcept nogil:
-    if table.max_ts <= since or not _overlaps(table.smallest, table.smallest_size, table.largest, table.largest_size,
-                                              start, start_size, stop, stop_size, True):
+    if (table.max_ts <= since or compare_keys(table.largest, table.largest_size, start, start_size) < 0
+            or (stop != NULL and compare_keys(table.smallest, table.smallest_size, stop, stop_size) >= 0)):
         return 0
     return _changed_in(tables_cursor(&table, 1, 0, 0), start, start_size, stop, stop_size, since)
 
