@@ -4,7 +4,8 @@
 export function element(tag, attributes = {}, ...children) {
     const node = document.createElement(tag)
     for (const [name, value] of Object.entries(attributes)) {
-        if (name.startsWith("on")) node.addEventListener(name.slice(2), value)
+        if (name === "onclick" || name === "onsubmit") node.addEventListener(name.slice(2), oneAtATime(node, value))
+        else if (name.startsWith("on")) node.addEventListener(name.slice(2), value)
         else if (value === true) node.setAttribute(name, "")
         else if (value !== false && value != null) node.setAttribute(name, value)
     }
@@ -14,6 +15,41 @@ export function element(tag, attributes = {}, ...children) {
 
 export const button = (label, onclick, attributes = {}) =>
     element("button", {type: "button", onclick, ...attributes}, label)
+
+/** Mutual exclusion for a button or a form: while the promise of its handler is pending, it takes no other press.
+ * It is marked and not disabled, since a disabled button would lose the focus. */
+function oneAtATime(node, handle) {
+    let isBusy = false
+    const mark = state => {
+        isBusy = state
+        const buttons = node.matches("form") ? node.querySelectorAll("button:not([type=button])") : [node]
+        for (const one of buttons) one.ariaDisabled = state ? "true" : null
+    }
+    return event => {
+        if (isBusy) return event.preventDefault()
+        const work = handle(event)
+        if (!(work instanceof Promise)) return
+        mark(true)
+        work.finally(() => mark(false))
+    }
+}
+
+// A quick request is over before the second half of a double click, which would send it again, or press whatever has
+// appeared there, such as a confirmation. So a double click on a button is one click, unless the button has
+// `data-repeats`, and an Enter that is held down is one Enter, unless it types lines.
+let isButtonPressed = false
+const swallow = event => { event.preventDefault(); event.stopImmediatePropagation() }
+for (const kind of ["mousedown", "click", "dblclick"]) {
+    addEventListener(kind, event => {
+        if (event.detail > 1 && isButtonPressed) swallow(event)
+        else if (kind === "mousedown") isButtonPressed = Boolean(event.target.closest?.("button:not([data-repeats])"))
+    }, true)
+}
+addEventListener("keydown", event => {
+    if (!event.repeat || event.key !== "Enter") return
+    const typesLines = event.composedPath()[0].closest?.("textarea, [contenteditable=true]")
+    if (!typesLines || event.ctrlKey || event.metaKey) swallow(event)
+}, true)
 
 const notice = document.getElementById("notice")
 let fading
@@ -67,6 +103,22 @@ export function dialog(title, ...children) {
     document.body.append(modal)
     modal.showModal()
     return modal
+}
+
+/** Asks before an action that cannot be undone. The dialog stays until `act` is done, and shows what it throws. */
+export function confirmed(question, effect, label, act) {
+    const problem = element("p", {class: "problem", role: "alert"}), cancel = button("Cancel", () => modal.close())
+    const modal = dialog(question, element("p", {class: "aside"}, effect), problem,
+        element("div", {class: "bar choices"}, cancel, button(label, async () => {
+            try {
+                await act()
+                modal.close()
+            } catch (error) {
+                if (modal.open) problem.textContent = error.message
+                else announce(error.message, true)
+            }
+        }, {class: "main destructive"})))
+    cancel.focus()
 }
 
 /** Settings stored in this browser. */

@@ -6,7 +6,7 @@
 import {access, accessAddress} from "./access.js"
 import {pageRoute, request, runSql} from "./api.js"
 import {fullName} from "./catalog.js"
-import {announce, button, dialog, element} from "./dom.js"
+import {announce, button, confirmed, dialog, element} from "./dom.js"
 import {titledTable} from "./tables.js"
 
 const AGAIN_MS = 2_000
@@ -135,11 +135,6 @@ const SECTIONS = {
     }},
 
     access: {label: "Access", read: (_act, role) => access(role)},
-}
-
-function confirmed(question, effect, label, act) {
-    const modal = dialog(question, element("p", {class: "aside"}, effect),
-        button(label, () => { modal.close(); act() }, {class: "main"}))
 }
 
 export class ServerPage {
