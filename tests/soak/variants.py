@@ -38,6 +38,7 @@ VARIANTS = {
         variables="PHANTOMDB_PORTABLE=1",
     ),
     "jitter": Variant("attached client cluster/locks cluster/node concurrency core/storage dbapi server", "--jitter"),
+    "firefox": Variant(variables="TEST_BROWSER=firefox"),
     # The build with the sanitizer has the invariants too, so this one adds the slow tests where most of them are.
     "debug": Variant(_STORAGE, variables='PYTHONPATH="$PWD/build/debug/lib"', target="debug"),
     "address": Variant(_COMPILED, variables=_SANITIZER, target="address", leaves_out="slow"),

@@ -45,6 +45,7 @@ NEEDS = {
     "etcd": Need(
         "etcd go /usr/share/gocode/src/go.etcd.io", "etcd-server golang-go golang-etcd-server-dev", is_in_ci=False
     ),
+    "firefox": Need("firefox-esr|firefox", "firefox-esr", is_in_ci=False),  # geckodriver comes from conda-forge
     "qemu": Need("qemu-aarch64 qemu-x86_64", "qemu-user", is_in_ci=False),
     "ruby": Need("ruby", "ruby ruby-activerecord ruby-pg", is_in_ci=False),
     "valgrind": Need("valgrind", "valgrind", is_in_ci=False),

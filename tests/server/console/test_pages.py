@@ -91,13 +91,6 @@ def test_without_npm_the_installer_leaves_nothing_and_names_its_command(tmp_path
 # ---------------------------------------------------------------- in Chromium
 
 
-@pytest.fixture(scope="module")
-def browser(client: Client, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
-    found = Browser(str(client.base_url).rstrip("/"), tmp_path_factory.mktemp("chromium"))
-    yield found
-    found.driver.quit()
-
-
 @pytest.mark.slow
 def test_a_query_is_run_and_charted_by_keyboard_alone(browser: Browser) -> None:
     ready(browser).query("SELECT carrier, count(*) FROM flight WHERE id < 100 GROUP BY 1 ORDER BY 1")
@@ -170,6 +163,7 @@ def test_names_are_completed(browser: Browser) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.variants("firefox")
 def test_rows_are_read_page_by_page_and_changed_in_place(browser: Browser, client: Client) -> None:
     ready(browser, "/#/data/main/public/flight")
     browser.wait("rows", lambda: len(browser.cells()) == 100)
@@ -224,6 +218,7 @@ def test_changes_are_seen_as_they_happen(browser: Browser, client: Client) -> No
 
 
 @pytest.mark.slow
+@pytest.mark.variants("firefox")
 def test_documents_are_shown_and_edited(browser: Browser, client: Client) -> None:
     client.post(
         "/collections/city/insert_many",
@@ -297,6 +292,7 @@ def test_calls_of_mongodbs_shell_are_translated(browser: Browser) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.variants("firefox")
 def test_an_edit_conflict_shows_both_versions(browser: Browser, client: Client) -> None:
     """Both versions are there to see, and the next try is for the new one."""
 
@@ -336,6 +332,7 @@ def test_an_edit_conflict_shows_both_versions(browser: Browser, client: Client) 
 
 
 @pytest.mark.slow
+@pytest.mark.variants("firefox")
 def test_arrays_are_changed_as_json(browser: Browser, client: Client) -> None:
     client.sql("CREATE TABLE tag (id integer PRIMARY KEY, names text[])")
     client.sql("INSERT INTO tag VALUES (1, ARRAY['a', NULL])")

@@ -1,4 +1,4 @@
-"""Chromium on the console, for its tests: what stands on the page, and keys to press."""
+"""A browser on the console, for its tests: what stands on the page, and keys to press."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from tests.support.installing import program
 from tests.support.needs import need
 
 BAD = "<img src=x onerror=document.title='hit'>"
@@ -26,48 +27,64 @@ INSERT INTO "{BAD}" VALUES (1, '{BAD.replace("'", "''")}');
 PATIENCE_S = 30
 
 
+def _chromium(folder: Path, width: int, height: int, is_dark: bool) -> Any:
+    from selenium import webdriver
+
+    need("chromium")
+    options = webdriver.ChromeOptions()
+    options.binary_location = shutil.which("chromium")
+    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+    for flag in (
+        "headless",
+        "disable-gpu",
+        "disable-quic",
+        "no-first-run",
+        "disable-background-networking",
+        "disable-component-update",
+        "disable-sync",
+        "disable-dev-shm-usage",
+        f"user-data-dir={folder}",
+        *(["no-sandbox"] if os.geteuid() == 0 else []),
+    ):
+        options.add_argument(f"--{flag}")
+    driver = webdriver.Chrome(options, webdriver.ChromeService(shutil.which("chromedriver")))
+    driver.execute_cdp_cmd(
+        "Emulation.setDeviceMetricsOverride",
+        {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False},
+    )
+    driver.execute_cdp_cmd(
+        "Emulation.setEmulatedMedia",
+        {"features": [{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}]},
+    )
+    return driver
+
+
+def _firefox(folder: Path, width: int, height: int, is_dark: bool) -> Any:
+    from selenium import webdriver
+
+    need("firefox")
+    folder.mkdir(exist_ok=True)
+    options = webdriver.FirefoxOptions()
+    options.binary_location = shutil.which("firefox-esr") or shutil.which("firefox")
+    for argument in ("--headless", f"--width={width}", f"--height={height}", "--profile", str(folder)):
+        options.add_argument(argument)
+    options.set_preference("layout.css.prefers-color-scheme.content-override", 0 if is_dark else 1)
+    return webdriver.Firefox(options, webdriver.FirefoxService(program("geckodriver", "geckodriver")))
+
+
 class Browser:
-    """Chromium at one size and colour scheme, on the console."""
+    """Chromium at one size and colour scheme, on the console; in the soak's variant `firefox`, Firefox."""
 
     def __init__(self, base: str, folder: Path, width: int = 1280, height: int = 800, *, is_dark: bool = False) -> None:
-        from selenium import webdriver
         from selenium.webdriver.common.keys import Keys
 
-        need("chromium")
-        chromium, driver = shutil.which("chromium"), shutil.which("chromedriver")
-        options = webdriver.ChromeOptions()
-        options.binary_location = chromium
-        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-        for flag in (
-            "headless",
-            "disable-gpu",
-            "disable-quic",
-            "no-first-run",
-            "disable-background-networking",
-            "disable-component-update",
-            "disable-sync",
-            "disable-dev-shm-usage",
-            f"user-data-dir={folder}",
-            *(["no-sandbox"] if os.geteuid() == 0 else []),
-        ):
-            options.add_argument(f"--{flag}")
-        self.keys, self.base = Keys, base
-        self.driver = webdriver.Chrome(options, webdriver.ChromeService(driver))
-        self.driver.execute_cdp_cmd(
-            "Emulation.setDeviceMetricsOverride",
-            {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False},
-        )
-        self.driver.execute_cdp_cmd(
-            "Emulation.setEmulatedMedia",
-            {"features": [{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}]},
-        )
+        start = _firefox if os.environ.get("TEST_BROWSER") == "firefox" else _chromium
+        self.keys, self.base, self.driver = Keys, base, start(folder, width, height, is_dark)
 
     def open(self, path: str = "/") -> None:
         """As on the first visit."""
-        self.driver.get("about:blank")  # another part of the same page would load nothing
-        self.driver.execute_cdp_cmd(
-            "Storage.clearDataForOrigin", {"origin": self.base, "storageTypes": "local_storage"}
-        )
+        self.driver.get(f"{self.base}/console/icon.svg")  # has the console's storage, and runs none of its scripts
+        self.run("localStorage.clear(); sessionStorage.clear()")
         self.driver.get(self.base + path)
 
     def run(self, script: str, *arguments: Any) -> Any:
@@ -139,6 +156,26 @@ def click(browser: Browser, label: str, within: str = "body") -> None:
             within,
         ),
     )
+
+
+def double_click(browser: Browser, label: str, within: str = "body", between: Callable[[], Any] | None = None) -> None:
+    """Presses the mouse twice on a button. The second press is at the same place, whatever is there by then; in
+    Chromium it waits until `between()` is true, as a slow hand would on a fast server."""
+    from selenium.webdriver.common.action_chains import ActionChains
+
+    script = """return [...document.querySelectorAll(`${arguments[1]} button`)].find(one =>
+        one.textContent.trim() === arguments[0] && one.checkVisibility())"""
+    button = browser.wait(label, lambda: browser.run(script, label, within))
+    if browser.driver.name == "firefox":
+        ActionChains(browser.driver, 0).double_click(button).perform()
+        return
+    box = browser.run("return arguments[0].getBoundingClientRect()", button)
+    place = {"x": box["x"] + box["width"] / 2, "y": box["y"] + box["height"] / 2, "button": "left"}
+    for count in (1, 2):
+        if count == 2 and between is not None:
+            browser.wait("effect of the first click", between)
+        for kind in ("mousePressed", "mouseReleased"):
+            browser.driver.execute_cdp_cmd("Input.dispatchMouseEvent", {"type": kind, "clickCount": count, **place})
 
 
 def stop_live(browser: Browser) -> None:
