@@ -68,7 +68,6 @@ def _prepared(session: Session, field: CompiledField, catalog: Catalog, field_co
     if not isinstance(prepared := query.statement, Prepared) or not prepared.is_for(catalog):
         require_thread()
         prepared = prepare(field.query, queries, catalog, "SELECT", field.tables, is_typed=True)
-        assert prepared is not None
         if prepared.direct is not None:
             prepared.direct.is_silent = True
         query.statement, query.inline_rows = prepared, brief_rows(query.query.plan, field_count)

@@ -8,7 +8,7 @@ catalog in this transaction. A repeated request is neither parsed nor compiled a
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
@@ -48,7 +48,7 @@ from phantomdb.frontends.graphql.errors import (
     formatted,
 )
 from phantomdb.frontends.graphql.explain import explain_queries
-from phantomdb.frontends.graphql.fields.resolvers import RUN, CompiledResolver, require_own_name, resolver, role_names
+from phantomdb.frontends.graphql.fields.resolvers import RUN, CompiledResolver
 from phantomdb.frontends.graphql.lifting import with_locations
 from phantomdb.frontends.graphql.limits import LIMITS, Limits, narrowed, stricter
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
@@ -59,12 +59,10 @@ from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 if TYPE_CHECKING:
     from phantomdb.core.activity.history import Statement as ObservedStatement
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.roles import AnyRole
     from phantomdb.core.support.shortcuts import Reason
     from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Any])
 SHOWN_BYTES = 500  # of a response in its repr
 ROUTED_VALUES_MAX = 200  # in a mutation's variables; with more, one trip more hardly counts
 _DEFAULT_LIMITS = Limits()
@@ -200,30 +198,6 @@ class GraphqlSession:
     def schema(self) -> Schema:
         """The schema for the next request."""
         return self._cache.of(self.session, self.limits, is_new=True).schema
-
-    # ---------------------------------------------------------------- fields in Python, texts known by their hash
-
-    def field(self, type_name: str, *, roles: AnyRole | Iterable[AnyRole] | None = None) -> Callable[[F], F]:
-        """Decorator: a function that computes a field of the rows of a type. resolvers.py describes these functions.
-        `roles`: those that get the field, with their members and the admin; see Resolver.is_for()."""
-        names = None if roles is None else role_names(roles)
-
-        def register(function: F) -> F:
-            new = resolver(type_name, function, names)
-            if names is not None and not new.is_root:
-                require_own_name(new, self.schema.entities.values())
-            self._cache.add_resolvers([new])
-            return function
-
-        return register
-
-    def query(self, function: F) -> F:
-        """Decorator: a function that is a field of Query."""
-        return self.field("Query")(function)
-
-    def mutation(self, function: F) -> F:
-        """Decorator: a function that is a field of Mutation."""
-        return self.field("Mutation")(function)
 
     def persist(self, text: str) -> str:
         """Stores a document and returns its SHA-256 in hexadecimal, which requests may send in its place."""

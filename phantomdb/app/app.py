@@ -176,7 +176,7 @@ class App:
         names = None if roles is None else role_names(roles)
 
         def register(function: F) -> F:
-            new = resolver(owner, function, names, table=table, is_strict=True)
+            new = resolver(owner, function, names, table)
             self._require_new(new.key in self._resolvers, new.name)
             require_distinct_names(type_ for one in (*self._resolvers.values(), new) for type_ in one.used_types)
             self._note(function, new.key, names, *_definitions_of(new))

@@ -192,13 +192,10 @@ def test_a_function_is_for_sql_alone(db: phantomdb.Database) -> None:
     assert codes_of(db, "{ doubled(number: 4) }") == ["GRAPHQL_VALIDATION_FAILED"]
 
 
-def test_a_copy_has_the_app_and_the_fields_of_the_frontend(db: phantomdb.Database) -> None:
-    @db.frontend("graphql").field("Person")
-    def greeting(context, name: str) -> str:  # type: ignore[no-untyped-def]
-        return f"{name} {context.sql('SELECT doubled(1)').scalar()}"
-
+def test_a_copy_has_the_app(db: phantomdb.Database) -> None:
     with db.copy() as copy:
-        assert data_of(copy, "{ me person { greeting } }") == {"me": "admin None 3", "person": [{"greeting": "Ada 2"}]}
+        assert data_of(copy, "{ me }") == {"me": "admin None 3"}
+        assert copy.sql("SELECT doubled(1)").scalar() == 2
 
 
 def test_scalars_arrive_as_their_annotations_say() -> None:
@@ -368,8 +365,6 @@ def test_an_app_refuses_a_second_function_of_a_name_and_any_once_it_is_in_use() 
     own.query(me)
     with pytest.raises(InvalidDefinition, match="has me already"):
         own.query(me)
-    with pytest.raises(InvalidDefinition, match="not async def"), phantomdb.open(":memory:") as db:
-        db.frontend("graphql").mutation(awaited)
     for wrong in (lambda: own.field(me), lambda: own.query(roles=[3]), lambda: App(limits={"depth": 1})):
         with pytest.raises(InvalidArgument):
             wrong()

@@ -8,10 +8,10 @@
     def cancel(context: Context, flight: int) -> int:
         return context.sql("DELETE FROM booking WHERE flight_id = ?", (flight,)).row_count
 
-The decorators of phantomdb.App and those of db.frontend("graphql") all call resolver(). The parameters of a computed
-field are attributes of the row, which the plan then reads. Its keyword-only parameters are arguments in GraphQL, as are
-all parameters of a root field except the context. Types come from the annotations (python/). An exception is an error
-of the field; only the text of a GraphQLError or PhantomError leaves the process.
+The decorators of phantomdb.App call resolver(). The parameters of a computed field are attributes of the row, which the
+plan then reads. Its keyword-only parameters are arguments in GraphQL, as are all parameters of a root field except the
+context. Types come from the annotations (python/). An exception is an error of the field; only the text of a
+GraphQLError or PhantomError leaves the process.
 """
 
 from __future__ import annotations
@@ -56,7 +56,6 @@ if TYPE_CHECKING:
     from phantomdb.frontends.graphql.schema.base import SchemaBase
 
 Function = Callable[..., object]
-CONTEXT = "context"  # a parameter of this name gets the context without an annotation, unless the resolver is strict
 RUN: ContextVar[Run] = ContextVar("run")  # for computed fields, which are called while the response is written
 _ROOTS = "Query", "Mutation"
 _WARNINGS_KEPT = 1000
@@ -65,8 +64,7 @@ log = logging.getLogger("phantomdb.graphql")
 
 class Resolver(Struct, frozen=True):
     """A function with its types in GraphQL. `owner`: the type that has the field; empty until a schema has found the
-    type of `table`. `context`: the name of that parameter, and its position if it stands among the `attributes`.
-    `is_strict`: it is an App's, and not held to what earlier releases have accepted."""
+    type of `table`. `context`: the name of that parameter, and its position if it stands among the `attributes`."""
 
     owner: str
     table: str
@@ -76,27 +74,19 @@ class Resolver(Struct, frozen=True):
     defaults: Mapping[str, object]  # that the schema shows, likewise
     result: types.PythonType
     context: tuple[str, int | None] | None
-    roles: frozenset[str] | None  # None: the decorator has no `roles`
-    is_strict: bool
+    roles: frozenset[str] | None  # None: all who may read the attributes; only for a field of rows
 
     @property
     def is_root(self) -> bool:
         return self.owner in _ROOTS
 
     def is_for(self, rights: Rights) -> bool:
-        """Whether the role gets the field. Without `roles`, a field of rows is for all who may read its columns. A root
-        field can do anything, so a role must be named. Programs of earlier releases rely on readers and writers having
-        root fields, so these lose one that is not strict only if `roles` names a built-in role."""
-        if self.names_role(rights):
+        """Whether the role gets the field: it is the admin, is among `roles`, or inherits from one that is. A writer is
+        a reader too."""
+        if self.roles is None:
             return True
-        if self.is_root:
-            return not self.is_strict and rights.level is not None and BUILT_IN.keys().isdisjoint(self.roles or ())
-        return self.roles is None
-
-    def names_role(self, rights: Rights) -> bool:
-        """Whether the role is the admin, is among `roles`, or inherits from one that is. A writer is a reader too."""
         levels = [name for name, level in BUILT_IN.items() if level <= (rights.level or 0)]
-        return rights.level is Role.ADMIN or not rights.names.union(levels).isdisjoint(self.roles or ())
+        return rights.level is Role.ADMIN or not rights.names.union(levels).isdisjoint(self.roles)
 
     @property
     def name(self) -> str:
@@ -128,8 +118,6 @@ class Resolver(Struct, frozen=True):
     def call(self, run: Run | None, values: list[object], arguments: Arguments) -> object:
         """`values`: of the attributes. `run` may be None if it takes no context."""
         keywords = types.with_nulls(self.arguments, types.keywords_of(self.arguments, arguments))
-        if not self.is_strict:
-            keywords |= {self.arguments[name].name: None for name, value in arguments.items() if value is None}
         if self.context is None:
             return self.function(*values, **keywords)
         assert run is not None
@@ -140,8 +128,7 @@ class Resolver(Struct, frozen=True):
                 return self.function(*values, **keywords, **{name: context})
             return self.function(*values[:position], context, *values[position:], **keywords)
 
-        may_write = self.owner == "Mutation" or (self.is_root and not self.is_strict)
-        return call_with_context(run.session, with_context, may_write=may_write)
+        return call_with_context(run.session, with_context, may_write=self.owner == "Mutation")
 
 
 def role_names(roles: AnyRole | Iterable[AnyRole]) -> frozenset[str]:
@@ -150,23 +137,11 @@ def role_names(roles: AnyRole | Iterable[AnyRole]) -> frozenset[str]:
     return frozenset(str(Role.ADMIN if role == OWNER else role_named(role)) for role in several)
 
 
-def require_own_name(resolver: Resolver, entities: Iterable[Entity]) -> None:
-    """Raises InvalidDefinition if a field with `roles` replaces a column, which conditions and aggregates would still
-    show to the other roles."""
-    if any(entity.type_name == resolver.owner and resolver.name in entity.attributes for entity in entities):
-        raise InvalidDefinition(
-            f"{resolver.owner}.{resolver.name} is a column, which `roles` cannot hide: give the function another "
-            "name, and GRANT SELECT on the columns that each role may read"
-        )
-
-
-def resolver(
-    owner: str, function: Function, roles: frozenset[str] | None = None, *, table: str = "", is_strict: bool = False
-) -> Resolver:
-    """Describes a Python function as a field of the type `owner`, or of the rows of `table`. Raises InvalidDefinition
+def resolver(owner: str, function: Function, roles: frozenset[str] | None, table: str) -> Resolver:
+    """Describes a Python function as a field of the root `owner`, or of the rows of `table`. Raises InvalidDefinition
     if it cannot be one."""
     name = _name_of(function)
-    hints, annotations, is_root = hints_of(function, name), Annotations(is_strict=is_strict), owner in _ROOTS
+    hints, annotations, is_root = hints_of(function, name), Annotations(), owner in _ROOTS
     attributes: list[str] = []
     arguments: dict[str, types.Member] = {}
     defaults, context = {}, None
@@ -174,20 +149,20 @@ def resolver(
         is_attribute = not is_root and item.kind is not item.KEYWORD_ONLY
         if item.kind in (item.VAR_POSITIONAL, item.VAR_KEYWORD):
             raise InvalidDefinition(f"{name} may not take *{item.name}")
-        if is_strict and is_root and item.kind is item.POSITIONAL_ONLY:
+        if is_root and item.kind is item.POSITIONAL_ONLY:
             raise InvalidDefinition(f"{name}: GraphQL passes {item.name} by its name, so it cannot stand before /")
-        if context is None and (hints.get(item.name) is Context or (item.name == CONTEXT and not is_strict)):
+        if context is None and hints.get(item.name) is Context:
             context = item.name, len(attributes) if is_attribute else None
-        elif is_attribute and is_strict and item.name not in hints:
+        elif is_attribute and item.name not in hints:
             raise InvalidDefinition(f"{name}: {item.name} needs an annotation: that of its column, or Context")
         elif is_attribute:
             attributes.append(field_name(item.name))
         else:
             type_ = annotations.type_of(hints.get(item.name), f"{name}: {item.name}", is_input=True)
             add_member(arguments, types.Member(item.name, type_, item.default is not item.empty), name)
-            defaults[field_name(item.name)] = _shown_default(item, type_, is_strict)
+            defaults[field_name(item.name)] = _shown_default(item, type_)
     result = annotations.result(hints.get("return"), f"{name}: return")
-    return Resolver(owner, table, function, tuple(attributes), arguments, defaults, result, context, roles, is_strict)
+    return Resolver(owner, table, function, tuple(attributes), arguments, defaults, result, context, roles)
 
 
 def _name_of(function: object) -> str:
@@ -201,14 +176,13 @@ def _name_of(function: object) -> str:
     return name
 
 
-def _shown_default(item: inspect.Parameter, type_: types.PythonType, is_strict: bool) -> object:
+def _shown_default(item: inspect.Parameter, type_: types.PythonType) -> object:
     """The default as a request would write it; None: the schema shows none, and Python fills it in."""
     default, [plain] = item.default, type_.inner() if type_.is_nullable else [type_]
     if isinstance(plain, types.Enumerated) and isinstance(default, Enum):
         return default.name
     is_plain = isinstance(default, str) or (isinstance(default, int | float) and abs(default) <= GRAPHQL_MAX_INT)
-    is_shown = isinstance(plain, types.Scalar) and (is_plain or not is_strict)
-    return default if is_shown and default is not item.empty else None
+    return default if is_plain and isinstance(plain, types.Scalar) else None
 
 
 def in_catalog(resolvers: Iterable[Resolver], catalog: Catalog, entities: Mapping[int, Entity]) -> Iterator[Resolver]:
@@ -303,22 +277,7 @@ class ResolverField(SchemaField, Struct, frozen=True):
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledResolver:
         root_type = compiler.schema.graphql.type_map[self.resolver.owner]
         definition = root_type.fields[nodes[0].name.value]  # type: ignore[attr-defined]
-        resolver, rights = self.resolver, compiler.schema.rights
-        if resolver.roles is not None and not resolver.names_role(rights):
-            message = (
-                f'the role "{rights.role}" uses {resolver.owner}.{resolver.name}, whose `roles` do not name it: add '
-                f'"admin" to them to keep readers and writers out, or "{rights.level}" to allow it'
-            )
-            compiler.schema.once(message, lambda: log.warning(message))
+        resolver = self.resolver
         compiler.routine = compiler.routine or resolver.function
         output, is_nullable = resolver.result.output(compiler, nodes), resolver.result.is_nullable
         return CompiledResolver(name, nodes, output.shape, is_nullable, resolver, definition, output)
-
-
-def computed_field(schema: SchemaBase, resolver: Resolver, entity: Entity) -> GraphQLField:
-    """Returns the field that a resolver adds to an entity. Raises InvalidDefinition if a parameter is not an attribute
-    of the entity."""
-    for name in resolver.attributes:
-        if name not in entity.attributes:
-            raise InvalidDefinition(f"{entity.type_name}.{resolver.name} asks for {name}, which is not a column of it")
-    return resolver.field(schema, ComputedField(resolver, entity))

@@ -15,7 +15,7 @@ from uuid import UUID
 
 from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.python_functions.annotations import type_named
-from phantomdb.core.values import INT, INTERVAL, JSON, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, Type, array
+from phantomdb.core.values import INT, INTERVAL, JSON, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, Type
 from phantomdb.frontends.graphql.python.rows import TableRow
 from phantomdb.frontends.graphql.python.types import (
     Dataclass,
@@ -55,11 +55,9 @@ def hints_of(target: object, name: str) -> dict[str, object]:
 
 
 class Annotations:
-    """Reads those of one function. `is_strict` False: as the decorators of db.frontend("graphql") have always read
-    them, for which the elements of lists may be null, and the texts in Annotated name no types of SQL."""
+    """Reads those of one function."""
 
-    def __init__(self, *, is_strict: bool) -> None:
-        self._is_strict = is_strict
+    def __init__(self) -> None:
         self._dataclasses: dict[tuple[type, bool], Dataclass] = {}
 
     def result(self, hint: object, where: str) -> PythonType:
@@ -74,7 +72,8 @@ class Annotations:
         if origin in (typing.Union, types.UnionType) and len(others) == 1:
             return Nullable(self.type_of(others[0], where, is_input=is_input))
         if origin is list and arguments:
-            return self._list(self.type_of(arguments[0], where, is_input=is_input))
+            element = self.type_of(arguments[0], where, is_input=is_input)
+            return ListOf(element, skips_missing=isinstance(element, TableRow))
         if isinstance(hint, typing.NewType):
             return self.type_of(hint.__supertype__, where, is_input=is_input)
         if isinstance(hint, type) and issubclass(hint, Enum):
@@ -88,8 +87,7 @@ class Annotations:
                 f"{where} needs an annotation that GraphQL has a type for, such as int, str, list[float], an Enum or a "
                 f"dataclass{'' if hint is None else f', not {hint!r}'}"
             )
-        is_checked = isinstance(class_, type) and (self._is_strict or class_ is not dict)
-        scalar = Scalar(_SCALARS[class_], typing.cast("type", class_) if is_checked else None)
+        scalar = Scalar(_SCALARS[class_], class_ if isinstance(class_, type) else None)
         return Nullable(scalar) if class_ in _ANY else scalar
 
     def _annotated(self, hint: object, notes: Iterable[object], where: str, is_input: bool) -> PythonType:
@@ -100,17 +98,9 @@ class Annotations:
                 raise InvalidDefinition(f"{where}: a row can only be returned; take its key, or a dataclass")
             return TableRow(texts[0])
         type_, named = self.type_of(hint, where, is_input=is_input), next(filter(None, map(type_named, texts)), None)
-        if named is None or not self._is_strict:
+        if named is None:
             return type_
         return Nullable(Scalar(named)) if type_.is_nullable else Scalar(named)
-
-    def _list(self, element: PythonType) -> PythonType:
-        [plain] = element.inner() if element.is_nullable else [element]
-        if isinstance(plain, Scalar) and not self._is_strict and plain.type != INTERVAL:
-            return Scalar(array(plain.type))
-        if isinstance(plain, Scalar) and not self._is_strict:
-            return ListOf(Nullable(plain), skips_missing=False)
-        return ListOf(element, skips_missing=isinstance(element, TableRow))
 
     def _dataclass(self, class_: type, is_input: bool) -> Dataclass:
         if (known := self._dataclasses.get((class_, is_input))) is not None:

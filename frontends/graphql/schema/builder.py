@@ -55,9 +55,9 @@ from phantomdb.frontends.graphql.fields.nodes import NODE, id_field, node_field
 from phantomdb.frontends.graphql.fields.objects import object_field
 from phantomdb.frontends.graphql.fields.records import record_field
 from phantomdb.frontends.graphql.fields.resolvers import (
+    ComputedField,
     Resolver,
     ResolverField,
-    computed_field,
     in_catalog,
     unreadable_table,
 )
@@ -382,11 +382,11 @@ class Schema(SchemaBase):
                 members[name].description = "\n".join(filter(None, lines))
             for routine in self._names.computed.get(entity.relation.id, ()):
                 members |= self._function_fields(routine)
-            for own in self._resolvers:  # a resolver replaces a column of the same name
+            for own in self._resolvers:
                 if own.owner == entity.type_name and (
                     entity.grants is None or entity.attributes.keys() >= set(own.attributes)
                 ):
-                    members[own.name] = computed_field(self, own, entity)
+                    members[own.name] = own.field(self, ComputedField(own, entity))
             return {name: field for name, field in members.items() if (entity.type_name, name) not in self._withheld}
 
         interfaces = [NODE] if entity.primary_key else []

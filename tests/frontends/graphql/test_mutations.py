@@ -196,16 +196,17 @@ def test_a_one_to_one_relation_is_updated_and_deleted() -> None:
 def test_a_resolver_error_rolls_a_mutation_back_only_if_it_nulls_the_data() -> None:
     with graphql_database("CREATE TABLE item (id integer PRIMARY KEY, price integer)") as db:
         db.sql("INSERT INTO item VALUES (1, 5)")
-        graphql = db.frontend("graphql")
+        app = phantomdb.App()
 
-        @graphql.field("Item")
+        @app.field("item")
         def share(price: int) -> int:
             return 100 // price
 
-        @graphql.field("Item")
+        @app.field("item")
         def part(price: int) -> int | None:
             return 100 // price
 
+        app.start(db)
         for text in (
             "{ insertItem(rows: {id: 2, price: 0}) { id share } }",
             "{ updateItemById(id: 1, set: {price: 0}) { id share } }",

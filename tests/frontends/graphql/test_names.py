@@ -60,24 +60,25 @@ def test_a_new_table_with_a_clashing_name_renames_nothing_older(older: str, newe
         assert data_of(db, f"{{ {expected} {{ id }} }}") == {expected: [{"id": 2}]}
 
 
-def test_python_resolvers_win_name_clashes_with_tables_and_columns() -> None:
+def test_a_field_in_python_wins_a_name_clash_with_a_table_but_not_with_a_column() -> None:
     with graphql_database("CREATE TABLE item (id integer PRIMARY KEY, price integer)") as db:
         db.sql("INSERT INTO item VALUES (1, 5)")
-        graphql = db.frontend("graphql")
+        app = phantomdb.App()
 
-        @graphql.query
+        @app.query
         def greeting() -> str:
             return "hello"
 
-        @graphql.field("Item")
+        @app.field("item")
         def price(price: int) -> str:
             return f"{price} coins"
 
+        app.start(db)
         db.sql("CREATE TABLE greeting (id integer PRIMARY KEY)")
         assert data_of(db, "{ greeting greeting2 { id } item { price } }") == {
             "greeting": "hello",
             "greeting2": [],
-            "item": [{"price": "5 coins"}],
+            "item": [{"price": 5}],
         }
 
 

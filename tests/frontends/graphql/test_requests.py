@@ -14,7 +14,7 @@ import pytest
 from graphql import GraphQLSchema, validate_schema
 
 import phantomdb
-from phantomdb.frontends.graphql.fields.resolvers import Context
+from phantomdb import Context
 from phantomdb.frontends.graphql.limits import Limits
 from tests.support.graphql import Example, codes_of, data_of, examples, graphql_database
 
@@ -236,23 +236,24 @@ def test_explain_adds_the_plan_to_the_response(db: phantomdb.Database) -> None:
 
 def test_fields_written_in_python_are_resolved() -> None:
     with graphql_database() as db:
-        graphql = db.frontend("graphql")
+        app = phantomdb.App()
 
-        @graphql.field("Flight")  # type: ignore[misc]
+        @app.field("flight")
         def price_in(price: Decimal | None, *, rate: Decimal = Decimal(2)) -> Decimal | None:
             """In another currency."""
             if rate < 0:
                 raise ValueError("a secret")
             return price and price * rate
 
-        @graphql.query  # type: ignore[misc]
+        @app.query
         def greeting(name: str = "you") -> str:
             return f"hello {name}"
 
-        @graphql.mutation  # type: ignore[misc]
+        @app.mutation
         def cancel(context: Context, flight: int) -> int:
             return context.sql("DELETE FROM booking WHERE flight_id = ?", (flight,)).row_count
 
+        app.start(db)
         text = """query ($rate: Decimal, $name: String) {
             flight(limit: 1) { priceIn(rate: $rate) } greeting(name: $name) }"""
         for rate, name, price in (("3", "Ann", "599.70"), ("0.5", "Bob", "99.950")):

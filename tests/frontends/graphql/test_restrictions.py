@@ -11,7 +11,6 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.roles import Role
 from phantomdb.frontends.graphql.frontend import GraphqlResult
 from phantomdb.frontends.graphql.limits import Limits
@@ -36,6 +35,12 @@ def db() -> Iterator[phantomdb.Database]:
 
 def secret() -> str:
     return "kept"
+
+
+def add_secret(db: phantomdb.Database, roles: Any) -> None:
+    app = phantomdb.App()
+    app.field("item", roles=roles)(secret)
+    app.start(db)
 
 
 def first_result(db: phantomdb.Database, role: str, text: str) -> GraphqlResult:
@@ -65,7 +70,7 @@ def code(result: Any) -> str | None:
     ],
 )
 def test_a_field_of_rows_is_for_its_roles(db: phantomdb.Database, roles: object, expected: str) -> None:
-    db.frontend("graphql").field("Item", roles=roles)(secret)
+    add_secret(db, roles)
     assert [role for role in ROLES if first_result(db, role, "{ item { secret } }").data] == expected.split()
 
 
@@ -80,42 +85,34 @@ def test_a_field_of_rows_is_for_its_roles(db: phantomdb.Database, roles: object,
     ],
 )
 def test_no_operation_shows_a_field_after_its_role_is_revoked(db: phantomdb.Database, text: str) -> None:
-    db.frontend("graphql").field("Item", roles=["staff"])(secret)
+    add_secret(db, ["staff"])
     assert "secret" in str(first_result(db, "boss", text).data)
     db.sql("REVOKE staff FROM boss; DELETE FROM item WHERE id = 2")
     assert "secret" not in str(first_result(db, "boss", text).data)
 
 
 def test_a_running_subscription_ends_with_its_role(db: phantomdb.Database) -> None:
-    db.frontend("graphql").field("Item", roles=["staff"])(secret)
+    add_secret(db, ["staff"])
     with closing(db.session(role="boss").frontend("graphql").begin("subscription { item { secret } }")) as results:
         assert next(iter(results)).data
         db.sql("REVOKE staff FROM boss")
         assert code(next(iter(results))) == INVALID
 
 
-def test_a_reader_gets_a_root_field_with_a_warning_unless_a_built_in_role_is_named(
-    db: phantomdb.Database, caplog: pytest.LogCaptureFixture
-) -> None:
-    db.frontend("graphql").field("Query", roles=["staff", "admin"])(secret)
-    assert [role for role in ROLES if first_result(db, role, "{ secret }").data] == ["staff", "boss", "admin"]
-    assert not caplog.text
-    db.frontend("graphql").field("Query", roles=["staff"])(secret)
-    assert first_result(db, "reader", "{ secret }").data and '"reader" uses Query.secret' in caplog.text
+@pytest.mark.parametrize("root", ["query", "mutation"])
+def test_a_root_field_is_for_no_reader_or_writer_that_its_roles_do_not_name(db: phantomdb.Database, root: str) -> None:
+    app = phantomdb.App()
+    getattr(app, root)(roles=["staff"])(secret)
+    app.start(db)
+    assert [role for role in ROLES if first_result(db, role, root + " { secret }").data] == ["staff", "boss", "admin"]
 
 
 def test_what_cannot_hold_is_refused(db: phantomdb.Database) -> None:
-    graphql = db.frontend("graphql")
     for roles in ("", [None], 3):
         with pytest.raises(InvalidArgument):
-            graphql.field("Item", roles=roles)
+            add_secret(db, roles)
     with pytest.raises(InvalidArgument):
-        graphql.limits = {"depth": 1}
-    graphql.field("Item", roles=["staff"])(secret)
-    db.sql("ALTER TABLE item ADD secret text")
-    assert code(first_result(db, "member", "{ item { secret } }")) == INVALID
-    with pytest.raises(InvalidDefinition, match="is a column"):
-        graphql.field("Item", roles=["staff"])(secret)
+        db.frontend("graphql").limits = {"depth": 1}
 
 
 def test_limits_hold_in_every_thread_session_and_transaction(db: phantomdb.Database) -> None:

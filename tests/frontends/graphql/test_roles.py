@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterator
-from typing import Any
 
 import pytest
 from graphql import get_introspection_query, print_schema, validate_schema
@@ -277,24 +276,24 @@ def test_the_schema_follows_grants(db: phantomdb.Database) -> None:
 
 @pytest.mark.one_worker("a Python function belongs to one process")
 def test_root_fields_in_python_are_for_the_roles_that_they_name(db: phantomdb.Database) -> None:
-    graphql = db.frontend("graphql")
+    app = phantomdb.App()
 
-    @graphql.query
+    @app.query
     def private() -> int:
         return 1
 
-    @graphql.field("Query", roles=["member"])
-    def counted(context: Any) -> int:
+    @app.query(roles=["member"])
+    def counted(context: phantomdb.Context) -> int:
         return len(context.sql("SELECT id FROM note").fetchall())
 
-    @graphql.field("Person")
+    @app.field("person")
     def hint(secret: str) -> str:
         return secret
 
+    app.start(db)
     assert data_of(As(db), "{ counted }") == {"counted": 2}
     for role, text in (("member", "{ private }"), ("nobody", "{ counted }"), ("member", "{ person { hint } }")):
         assert As(db, role=role).graphql(text).errors[0]["extensions"]["code"] == "GRAPHQL_VALIDATION_FAILED"
-    assert data_of(As(db, role="reader"), "{ private }") == {"private": 1}
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+import phantomdb
 from phantomdb.core.query.fast.prepared import PREPARED_QUERIES
 from phantomdb.frontends.graphql import brief
 from phantomdb.server.service import RequestSession
@@ -100,13 +101,14 @@ def test_other_values_in_variables_or_in_the_text_need_none_either(asker: Asker)
 
 
 def test_what_may_take_long_gets_a_thread(asker: Asker) -> None:
-    graphql, threads = asker.client.service.database.frontend("graphql"), set()
+    app, threads = phantomdb.App(), set()
 
-    @graphql.field("Post")
+    @app.field("post")
     def loud(title: str) -> str:
         threads.add(threading.current_thread().name.partition("_")[0])
         return title.upper()
 
+    app.start(asker.client.service.database)
     aliases = " ".join(f"t{number}: title" for number in range(brief.FIELDS_MAX))
     roots = " ".join(f"p{number}: post(limit: 200) {{ id }}" for number in range(6))
     for query in (
