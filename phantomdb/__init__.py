@@ -180,15 +180,12 @@ def __dir__() -> list[str]:
 
 
 class _LastFinder:
-    """Finds the modules of earlier releases, and tells why an extension is missing. It stands last among the finders,
-    so only a failed import reaches it."""
+    """Tells why an extension is missing. It stands last among the finders, so only a failed import reaches it."""
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         if not name.startswith("phantomdb."):
             return None
         from pathlib import Path
-
-        from phantomdb import old_names
 
         root = Path(__file__).parent.parent
         if root.joinpath(*name.split(".")).with_suffix(".pyx").exists():
@@ -197,7 +194,7 @@ class _LastFinder:
                 "start your program in another folder, or run `make build` in this one",
                 name=name,
             )
-        return old_names.find_spec(name)
+        return None
 
 
 sys.meta_path.append(_LastFinder())

@@ -31,7 +31,6 @@ _ELSEWHERE = {
     **dict.fromkeys(("BulkWriteError", "InvalidName", "InvalidOperation"), "pymongo.errors"),
     "InvalidDocument": "bson.errors",
 }
-_FUNCTIONS = "database_closed", "note_exit", "unless_exiting"  # which 0.1.0 has offered here
 
 if TYPE_CHECKING:
     from bson.errors import InvalidDocument as InvalidDocument
@@ -58,4 +57,4 @@ else:  # a type checker that saw __getattr__ would accept any name
 
     def __dir__():
         members = globals() | vars(import_module(_DOCUMENTS))
-        return sorted({*_ELSEWHERE, *_FUNCTIONS, *(name for name, value in members.items() if _is_error(value))})
+        return sorted({*_ELSEWHERE, *(name for name, value in members.items() if _is_error(value))})

@@ -106,13 +106,13 @@ def test_a_copy_of_each_error_has_its_message_and_attributes(copied) -> None:
 
 @pytest.mark.slow
 @pytest.mark.heavy
-def test_a_star_imports_each_error_and_the_released_functions() -> None:
+def test_a_star_imports_each_error_and_nothing_else() -> None:
     names: dict[str, object] = {}
     exec("from phantomdb.errors import *", names)
     del names["__builtins__"]
     assert {error.__name__ for error in defined_errors()} <= set(names)
     others = {name for name, value in names.items() if not (isinstance(value, type) and issubclass(value, Exception))}
-    assert others == {"database_closed", "note_exit", "unless_exiting"}
+    assert not others
 
 
 def test_errors_of_pymongo_can_be_caught_through_the_errors_module() -> None:

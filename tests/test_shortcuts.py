@@ -209,7 +209,6 @@ def test_metrics_have_the_counters(tmp_path: Path) -> None:
         filled(db).sql(BY_KEY + " FOR UPDATE", [1])
         text = asyncio.run(metrics_of(application(db)))
     assert 'phantomdb_slow_paths_total{reason="sql_context"} 1.0' in text
-    assert 'phantomdb_slow_paths_total{reason="sql_row_locks"} 0.0' in text, "a released label stays"
 
 
 async def metrics_of(app: Any) -> str:

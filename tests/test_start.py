@@ -77,7 +77,7 @@ STATEMENT = {
         call_stack definitions earlier_view identity routines runner services session settings state
         transaction_state""",
     "core.storage.locks": "advisory",
-    "core.support": """bounded budgets cancellation encodings long_calls nesting old_members pattern
+    "core.support": """bounded budgets cancellation encodings long_calls nesting pattern
         watchdog""",
     "core.tables": "collections deferred_triggers layout_cache rows subscription temporary",
     "core.types": "index polymorphic registry",

@@ -256,7 +256,7 @@ def support_by_name(path: Path, text: str) -> Iterator[Problem]:
             yield number, "an import of a test: move what both need to tests/support"
 
 
-# A type as the code calls it, with one of the attributes that are only there for released programs and stored data.
+# A type as the code calls it, with one of the attributes that are only there for stored data and the protocol.
 LABEL = re.compile(
     r"(?:type_?|innermost|element|inner|source|target)\.(?:form|alias)\b|\bType\(.*\b(?:form|alias|is_padded)="
 )

@@ -43,9 +43,6 @@ cdef class Framing:
 
     cdef list read(self, bytes connection, bytes frame):
         cdef Py_ssize_t kind_at = len(self._head)
-        if not frame:
-            self._send_receipt(connection, 0)
-            return []
         if not frame.startswith(self._head):
             raise ValueError("of another cluster or version")
         kind, body = frame[kind_at:kind_at + 1], memoryview(frame)[kind_at + 1:]

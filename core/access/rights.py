@@ -34,7 +34,6 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.roles import BUILT_IN, PREDEFINED, PUBLIC, AnyRole, Role
-from phantomdb.core.support.old_members import old_members
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -118,7 +117,6 @@ def _is_of_level(level: Role, privilege: str, item: Grantable) -> bool:
     return privilege in _OF_READERS and not advances_sequence
 
 
-@old_members(hides_figures_of="hides_statistics_of", require_figures="require_statistics")
 class Rights:
     """What one role may do in one catalog. All threads may share the object. `is_limited` is false if no rule can
     concern the role, so that its statements need no check. Roles with different values of `key` may not share a plan or

@@ -54,7 +54,6 @@ from phantomdb.core.errors.statements import (
     NotInThatState,
     ProgramLimitExceeded,
     SyntaxFailure,
-    of_both,
 )
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
@@ -124,17 +123,18 @@ def set_default(catalog: Catalog, table: int, name: str, default: StoredExpressi
 
 def add_identity(catalog: Catalog, table: int, name: str, identity: str, sequence: SequenceDefinition) -> Catalog:
     """Makes a column an identity column. `identity`: "always" or "by default". Raises UndefinedColumn if there is no
-    such column, and InvalidDefinition if it may be NULL or has a default."""
+    such column, and NotInThatState if it may be NULL or has a default."""
     of = catalog.table(table)
     column = column_named(of, name)
     told = f'column "{name}" of relation "{of.name}"'
-    refusal = of_both(NotInThatState, InvalidDefinition)
     if column.identity:
-        raise refusal(f"{told} is already an identity column", table=of.name, column=name)
+        raise NotInThatState(f"{told} is already an identity column", table=of.name, column=name)
     if column.default is not None or column.generated is not None or column.sequence is not None:
-        raise refusal(f"{told} already has a default value", table=of.name, column=name)
+        raise NotInThatState(f"{told} already has a default value", table=of.name, column=name)
     if column.is_nullable:
-        raise refusal(f"{told} must be declared NOT NULL before identity can be added", table=of.name, column=name)
+        raise NotInThatState(
+            f"{told} must be declared NOT NULL before identity can be added", table=of.name, column=name
+        )
     if column.type.kind is not Kind.INT:
         raise InvalidParameterValue(
             "identity column type must be smallint, integer, or bigint", table=of.name, column=name
@@ -231,7 +231,7 @@ def change_type(catalog: Catalog, after: Table, column: Column, conversion: Stor
             column=column.name,
         )
     if changed.sequence is not None and changed.type.kind is not Kind.INT:
-        raise of_both(InvalidParameterValue, InvalidDefinition)(
+        raise InvalidParameterValue(
             f'column "{column.name}" takes its values from a sequence: its type must be smallint, integer or bigint',
             table=of.name,
             column=column.name,

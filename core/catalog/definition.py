@@ -27,11 +27,6 @@ from phantomdb.core.catalog.constraints import (
 from phantomdb.core.catalog.dependencies import columns_of, parts, tables_of
 from phantomdb.core.catalog.extensions import EXTENSIONS
 from phantomdb.core.catalog.kinds import TYPE_CLASSES
-from phantomdb.core.catalog.kinds.released import drop_database as drop_database  # noqa: PLC0414
-from phantomdb.core.catalog.kinds.released import drop_schema as drop_schema  # noqa: PLC0414
-from phantomdb.core.catalog.kinds.released import move_relation as move_relation  # noqa: PLC0414
-from phantomdb.core.catalog.kinds.released import rename_relation as rename_relation  # noqa: PLC0414
-from phantomdb.core.catalog.kinds.released import rename_schema as rename_schema  # noqa: PLC0414
 from phantomdb.core.catalog.objects import (
     DEFAULT_SCHEMA,
     ROW_ID,

@@ -35,11 +35,11 @@ from phantomdb.core.catalog.catalog import IMPLIED, Catalog, changed_keys, chang
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.keys import (
     CATALOG_PREFIX,
+    DROPPED_USERS,
     MEANINGS,
     OBJECTS,
     RESTART_COUNTERS,
     REVOKED,
-    STATISTICS,
     USAGES,
     VERSION_KEY,
     after,
@@ -58,7 +58,16 @@ from phantomdb.core.catalog.keys import (
     usages_key,
 )
 from phantomdb.core.catalog.newer import newer_part, without_descriptions, without_storage
-from phantomdb.core.catalog.objects import CatalogObject, Database, Domain, Function, Sequence, Table, TableStatistics
+from phantomdb.core.catalog.objects import (
+    CatalogObject,
+    Database,
+    Domain,
+    Function,
+    RoleDefinition,
+    Sequence,
+    Table,
+    TableStatistics,
+)
 from phantomdb.core.catalog.resolved import Resolved
 from phantomdb.core.catalog.resolved.holders import holders, with_holders
 from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTooOld
@@ -157,6 +166,7 @@ def _save_objects(
         old, item = before.objects.get(number), catalog.objects.get(number)
         touched |= {key.target for key in set.union(*changed_keys(old, item))}
         _mark_upkeep(keys, number, old, item)
+        _mark_dropped_user(keys, old, item)
         item = _save_usages(keys, old, _save_restart_counter(keys, old, _save_revoked(keys, old, item)))
         if item is not None:
             _save_object(keys, old, item, encode(item))
@@ -272,6 +282,14 @@ def _mark_upkeep(keys: TransactionKeySpace, number: int, old: CatalogObject | No
         keys.delete(upkeep_key(number))
 
 
+def _mark_dropped_user(keys: TransactionKeySpace, old: CatalogObject | None, item: CatalogObject | None) -> None:
+    """Leaves a tombstone for a name that no longer logs in. Without one, a server could not tell that user's clients
+    from those of the admin, who may give any name as long as there are no users."""
+    if isinstance(old, RoleDefinition) and old.is_user:
+        if not (isinstance(item, RoleDefinition) and item.is_user and item.name == old.name):
+            keys.put(DROPPED_USERS + old.name.encode(), b"")
+
+
 def save_statistics(keys: TransactionKeySpace | KeySpace, statistics: TableStatistics) -> None:
     """Leaves the version of the catalog unchanged."""
     keys.put(statistics_key(statistics.table), encode(statistics))
@@ -281,14 +299,6 @@ def load_statistics(reader: Reader, table: int) -> TableStatistics | None:
     """The results of ANALYZE. May raise CorruptionError."""
     data = reader.get(statistics_key(table))
     return None if data is None else decode(data, TableStatistics)
-
-
-def all_statistics(reader: Reader) -> dict[int, TableStatistics]:
-    """By table. May raise CorruptionError."""
-    return {
-        int.from_bytes(key[1:], "big"): decode(data, TableStatistics)
-        for key, data in reader.scan(STATISTICS, after(STATISTICS))
-    }
 
 
 def _version_of(row: bytes | None) -> int:
@@ -461,6 +471,12 @@ class CatalogCache:
                     "upgrade all nodes, then run phantomdb cluster finalize"
                 )
             store.raise_format(needed)
+
+    def has_dropped_user(self, name: str | None = None) -> bool:
+        """Whether a user of this name was ever dropped or renamed; without a name, any user."""
+        if name is not None:
+            return self._keys.get(DROPPED_USERS + name.encode()) is not None
+        return any(True for _ in self._keys.scan(DROPPED_USERS, after(DROPPED_USERS), limit=1))
 
     def statistics(self, table: int) -> TableStatistics | None:
         """The latest results of ANALYZE."""

@@ -6,7 +6,6 @@ what the error is about; `detail` is a second sentence with the offending values
 
 from __future__ import annotations
 
-from functools import cache
 from typing import ClassVar
 
 from phantomdb.core.errors import PhantomError
@@ -37,24 +36,6 @@ class QueryError(PhantomError):
         self.position, self.table, self.column, self.constraint = position, table, column, constraint
         self.detail = detail
         self.is_placed = False  # whether `position` refers to the whole text
-
-
-@cache
-def of_both(kind: type[QueryError], earlier: type[QueryError]) -> type[QueryError]:
-    """Returns the class for an error that an earlier release has raised as another, so that programs catch it by
-    either. It has the name, code and SQLSTATE of `kind`. Clients make it again by its `earlier_code`."""
-
-    def reduce(error: QueryError) -> tuple[object, ...]:  # pickle cannot find the class by its name
-        return _restored, (kind, earlier, error.args), vars(error)
-
-    members = {"__module__": kind.__module__, "__reduce__": reduce, "earlier_code": earlier.code}
-    return type(kind.__name__, (kind, earlier), members)
-
-
-def _restored(kind: type, earlier: type, arguments: tuple[object, ...]) -> QueryError:
-    error = of_both(kind, earlier)()
-    error.args = arguments
-    return error
 
 
 class GraphqlFailed(PhantomError):

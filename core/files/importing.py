@@ -38,7 +38,6 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     UndefinedTable,
 )
-from phantomdb.core.files.arguments import FileGuess as FileGuess  # noqa: PLC0414 - released under this name
 from phantomdb.core.files.arguments import check_load, check_options, warn_of
 from phantomdb.core.files.column_names import names_of_columns, unique_names
 from phantomdb.core.files.detection.source import OPTIONS, Dialect, SourceFile, opened_source
@@ -106,7 +105,7 @@ class Import(Struct):
     """One import, as the command line specifies it."""
 
     path: str  # of the file
-    form: Dialect  # named as in released calls and in the clients' protocol
+    form: Dialect  # named as in the clients' protocol
     name: Name
     mode: str | None = None  # create, append, replace, FILLING_MODES; None: create, unless the table exists
     columns: Sequence[str] = ()  # of the table, in the order of the file's fields
@@ -141,8 +140,6 @@ def load_job(
 ) -> Import:
     """What load() asks of an import. May raise InvalidArgument."""
     check_load(columns, dialect, is_file=True)
-    if dialect.get("header") in ("yes", "no"):  # as the notes of earlier releases spelled it
-        dialect = {**dialect, "header": dialect["header"] == "yes"}
     mode = "add" if create else "append"
     return Import(path, Dialect(**dialect), Name(schema, table), mode, columns or (), file_name=path, caller="load")
 

@@ -29,17 +29,15 @@ GROUP = "phantomdb.services"
 
 
 class Interpreter(Protocol):
-    """Runs the bodies of users' functions in one session. `attempt` is of earlier releases, and always None."""
+    """Runs the bodies of users' functions in one session."""
 
-    def call(
-        self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None, attempt: None = None
-    ) -> Any:
+    def call(self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None) -> Any:
         """The function's value; with `columns`, the list of its rows."""
 
     def prepared(self, function: Function, catalog: Catalog) -> Callable[[Sequence[Any], Sequence[Type] | None], Any]:
         """call() for one function of this catalog."""
 
-    def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any, attempt: None = None) -> Any:
+    def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any) -> Any:
         """The row that the trigger's function returns."""
 
 

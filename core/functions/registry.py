@@ -269,11 +269,6 @@ def overload_of(name: str, arguments: Sequence[Typed]) -> Overload:
     return candidates[0]
 
 
-def volatility_of(name: str, arguments: Sequence[Typed]) -> Volatility:
-    """The volatility of a call. Released plug-ins ask for it; a plan has `call.overload`."""
-    return overload_of(name, arguments).volatility
-
-
 def all_overloads() -> list[Overload]:
     for module in (*NAMES, *FOR_OWN_TYPES):
         import_module(f"phantomdb.core.{module}")

@@ -1,5 +1,5 @@
 """The functions by which earlier releases compared rows and arrays of labels. Their stored views and conditions call
-them, and so does Builder.rank(). The vector executor uses "sorted by rank"."""
+them. The vector executor uses "sorted by rank"."""
 
 from __future__ import annotations
 

@@ -376,8 +376,6 @@ class Builder:
             return typed
         return self.cast(expression, TEXT) if is_untyped(expression) else expression
 
-    settle = resolve_type  # its name in 0.1.0
-
     def assign(
         self, expression: plan.Expression, target: Type, name: str, position: int | None = None
     ) -> plan.Expression:
@@ -515,26 +513,6 @@ class Builder:
     ) -> list[plan.Expression]:
         """The arguments, converted to the types that the function takes."""
         return self._resolved(name, arguments, position)[0]
-
-    # Released frontends call these. Plans need no sort keys: the executors take the order of values from their type.
-
-    @staticmethod
-    def rank(expression: plan.Expression) -> plan.Expression:
-        """The position of an enumeration's label; any other value itself."""
-        return expression if expression.type.enumeration is None else plan.Call(INT, "enum rank", (expression,))
-
-    reversible_rank = rank
-
-    def equated(self, expression: plan.Expression) -> plan.Expression:
-        return expression
-
-    @staticmethod
-    def labelled(rank: plan.Expression, type_: Type) -> plan.Expression:
-        """The inverse of rank()."""
-        if type_.enumeration is None:
-            return rank
-        labels = plan.Call(array(type_), "enum_range", (plan.Literal(type_, None),))
-        return plan.Call(type_, "subscript", (labels, rank))
 
     def ordered(self, keys: Sequence[plan.SortKey]) -> tuple[plan.SortKey, ...]:
         """The keys of ORDER BY, with the fields of each row that row() has made, so that it need not be written."""

@@ -535,20 +535,12 @@ class Lock(Node, frozen=True):
     rows: tuple[RowLock, ...]
 
 
-class RowLocks(PublicStruct, frozen=True):
-    """The earlier form of a Lock: see released.py."""
-
-    rows: tuple[RowLock, ...]
-    wait: LockWait = LockWait.WAIT
-
-
 class Query(PublicStruct, frozen=True):
     """A plan that yields a result: the columns in their order, with the names users see."""
 
     plan: Node
     names: tuple[str, ...]
     columns: tuple[Column, ...]
-    locks: RowLocks | None = None
     resolved: tuple[int, ...] = ()  # the relations that a resolved body has named, which need no USAGE on their schemas
 
 
@@ -690,28 +682,8 @@ class Modify(Node, frozen=True):
     change: Insert | Update | Delete | Merge
 
 
-class Step(PublicStruct, frozen=True):
-    """The earlier form of a Modify, or of a Lock in a subquery: see released.py. The result becomes the parameter
-    number `parameter`: the value of its single row, or with `is_array` those of all rows. If `parameter` is None, a
-    CommonScan of `table` reads the rows."""
-
-    statement: Query | Change
-    columns: tuple[Column, ...]
-    table: int = 0
-    parameter: int | None = None
-    is_array: bool = False
-
-
-class Steps(PublicStruct, frozen=True):
-    """A statement with each Step that it reads."""
-
-    before: tuple[Step, ...]
-    last: Query | Change
-
-
 Statement = Query | Change
 AnyCall = Call | AggregateCall | SetCall | TableFunction
-ROUTINE_CALLS = ("call routine", "routine rows")  # the names of Operation.ROUTINE, for plug-ins of earlier releases
 
 
 def called_routine(part: object) -> int | None:

@@ -1,6 +1,6 @@
 """Recursive queries that PostgreSQL refuses, since their step may yield rows that follow from no row of the last round.
 
-Such a query rarely ends. Earlier releases ran those that do, so it is refused only once it has run for too long.
+Such a query rarely ends. A stored view may have one that does, so it is refused only once it has run for too long.
 """
 
 from __future__ import annotations

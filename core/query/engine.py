@@ -24,7 +24,6 @@ from phantomdb.core.storage.file_names import COLUMN_COPIES
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_TYPES
 from phantomdb.core.support import machine
 from phantomdb.core.support.budgets import current_budget
-from phantomdb.core.support.old_members import old_members
 from phantomdb.core.tables.rows import TableStore
 
 if TYPE_CHECKING:
@@ -90,7 +89,6 @@ class _Part(Generic[T]):
             return value
 
 
-@old_members(figures="statistics")
 class QueryEngine:
     """What all sessions of a database share. It is created on first use, and all threads may use it."""
 

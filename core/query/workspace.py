@@ -13,13 +13,11 @@ from typing import Any, TypeVar
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.spilling.keyed import KeyedSpool
 from phantomdb.core._ext.rows.spilling.sorter import Sorter
 from phantomdb.core.memory.account import Claim, claim_for
 
 T = TypeVar("T")
 FEW_ROWS = 10_000  # up to this limit, a sort keeps only the first rows in a heap
-PARTS = 16
 
 
 class Workspace(Struct, frozen=True):
@@ -54,18 +52,3 @@ class Workspace(Struct, frozen=True):
         for item in items:
             sorter.add([key(item)], pack(item))
         yield from sorter
-
-
-class SpillPartitions:
-    """Rows partitioned by a hash, for the plug-ins of earlier releases. Rows with the same hash are in the same part,
-    in their original order."""
-
-    def __init__(self, workspace: Workspace) -> None:
-        self._rows: KeyedSpool[int, bytes] = KeyedSpool("groups", workspace.claim("groups", takes_memory=False))
-
-    def add(self, hash_: int, row: bytes) -> None:
-        self._rows.append(hash_ % PARTS, row)
-
-    def parts(self) -> Iterator[Iterator[bytes]]:
-        """The rows of each part in turn. No row may be added afterwards."""
-        return (self._rows[part] for part in range(PARTS) if part in self._rows)

@@ -166,8 +166,6 @@ class KeyTransaction(Resource, KeyTransactionFields):
             time.sleep(FIRST_PAUSE_S)
         return number == 0
 
-    settle = validate_and_lock  # its name in 0.2.0
-
     def _pass(self) -> None:
         """The statement stands without its intents. Until it has them, the snapshot stays and the commit validates."""
         if self._draft_key:  # the draft of a catalog relies on locks alone

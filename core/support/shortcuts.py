@@ -28,22 +28,6 @@ Reason = Literal[
     "server_statement",
     "server_call",
 ]
-# Earlier releases counted these apart. Programs may still look them up, and find 0.
-RETIRED = (
-    "sql_parameter_types",
-    "sql_streamed",
-    "sql_setting",
-    "sql_steps",
-    "sql_row_locks",
-    "sql_collection_fields",
-    "sql_change_in_session",
-    "function_gave_up",
-    "document_first_call",
-    "graphql_gave_up",
-    "graphql_transaction",
-    "graphql_fields",
-    "graphql_setting",
-)
 
 
 class Shortcuts:
@@ -56,7 +40,7 @@ class Shortcuts:
         if value.lower() not in ("on", "off"):
             raise InvalidArgument(f"{SWITCH} must be on or off, not {value!r}")
         self.are_on = value.lower() == "on"
-        self.counts: dict[str, int] = dict.fromkeys((*get_args(Reason), *RETIRED), 0)
+        self.counts: dict[str, int] = dict.fromkeys(get_args(Reason), 0)
 
     def missed(self, reason: Reason) -> None:
         """Counts a call that takes a slower way."""

@@ -14,12 +14,9 @@ Foreign keys, policies and triggers for each statement see an update.
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Sequence
-from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core import context
-from phantomdb.core._ext.values.giving_up import GiveUp
-from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables.row_triggers import BlockTrigger, Routines
 
@@ -53,18 +50,18 @@ class PartitionOperations:
         return self._operations.get(key) or self._operations.put(key, self._without(router.beside(*key)))
 
 
-def warn_of_move(router: Router, new: Sequence[Value], old: Sequence[Value]) -> None:
-    """Warns if ON CONFLICT has moved a row to another partition. PostgreSQL refuses that, but released versions did
-    not."""
+def refuse_move(router: Router, new: Sequence[Value], old: Sequence[Value]) -> None:
+    """Raises FeatureNotSupported, as PostgreSQL does, if ON CONFLICT has moved a row to another partition."""
     if any(new[at] != old[at] for at in router.inputs) and router.partition_of(new) != router.partition_of(old):
-        if context.running() is None:  # a fast statement, which has no notices
-            raise GiveUp
-        context.warn("ON CONFLICT DO UPDATE has moved a row to another partition, which PostgreSQL refuses; use UPDATE")
+        raise FeatureNotSupported(
+            "invalid ON UPDATE specification",
+            detail="The row would move to another partition. Change its key by UPDATE.",
+        )
 
 
 class RoutingTrigger(BlockTrigger):
-    """A trigger BEFORE INSERT that warns if it gives a row to another partition. PostgreSQL refuses that, but released
-    versions did not."""
+    """A trigger BEFORE INSERT that must leave the row in its partition, as in PostgreSQL. The row would otherwise miss
+    the BEFORE triggers of the partition that stores it."""
 
     def __init__(self, inner: BlockTrigger, router: Router) -> None:
         vars(self).update(vars(inner))
@@ -75,13 +72,17 @@ class RoutingTrigger(BlockTrigger):
     ) -> Sequence[Value] | None:
         given, router = tuple(new or ()), self._router
         row = self._inner.fire(routines, new, old)
-        if row is not None and any(row[at] != given[at] for at in router.inputs):
-            with suppress(QueryError):  # of a key that the trigger has mended, or that the checks will refuse
-                if router.partition_of(row) != router.partition_of(given):
-                    context.warn(
-                        f'trigger "{self.trigger.name}" has chosen another partition for a row, which may miss that '
-                        "partition's BEFORE triggers; PostgreSQL refuses this, so give the key in the INSERT"
-                    )
+        if row is None or all(row[at] == given[at] for at in router.inputs):
+            return row
+        try:
+            is_moved = router.partition_of(row) != router.partition_of(given)
+        except QueryError:  # of a key that the trigger has mended, or that the checks will refuse
+            return row
+        if is_moved:
+            raise FeatureNotSupported(
+                "moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported",
+                detail=f'The trigger "{self.trigger.name}" has chosen another partition. Give the key in the INSERT.',
+            )
         return row
 
 

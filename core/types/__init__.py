@@ -395,9 +395,7 @@ class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
         word, *rest = _NAMES[self.kind].split(" ", 1)  # timestamp(3) with time zone
         return " ".join([f"{word}({self.precision})", *rest])
 
-    # ---------------------------------------------------------------- as released and as stored: see _Released
-
-    is_moment = is_datetime
+    # ---------------------------------------------------------------- as stored and as sent: see _Released
 
     @property
     def form(self) -> str:

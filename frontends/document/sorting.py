@@ -96,11 +96,6 @@ def _score_key(order: Mapping[str, object]) -> Callable[[Document], float]:
     return lambda document: -score if isinstance(score := read(document), float) else 0.0
 
 
-def compile_sort(specification: SortSpecification) -> Callable[[Iterable[Document]], list[Document]]:
-    key = compile_sort_key(specification)
-    return lambda documents: sorted(documents, key=key)
-
-
 def compile_element_sort(specification: SortSpecification) -> Callable[[list[object]], list[object]]:
     """Sorts the elements of an array, for $push and $sortArray: an array at a path is one value."""
     fields = sort_fields(specification)

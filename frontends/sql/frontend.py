@@ -86,7 +86,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
     """SQL over one core session."""
 
     def execute(self, text: str, parameters: Parameters = ()) -> Result:
-        """Runs execute_stored(), but gives json as documents, which released plug-ins expect."""
+        """Runs execute_stored(), but gives json as documents."""
         return self.execute_stored(text, parameters).with_documents()
 
     def cached(self, text: str, parameters: Sequence[object]) -> Prepared | None:
@@ -217,16 +217,16 @@ class SqlSession(KnownTexts, BaseSqlSession):
                 self._plans.require_syntax(statements)
         except QueryError as error:
             self.session.backend.note_failure(self.session, "sql", text, error.code)
-            self._warn_if_transaction_goes_on()
+            self._fail_transaction()
             raise
         return statements
 
-    def _warn_if_transaction_goes_on(self) -> None:
-        """Some errors come before their statement runs. They fail a transaction of BEGIN only over PostgreSQL's
-        protocol, since programs of released versions may catch them and commit."""
+    def _fail_transaction(self) -> None:
+        """Any error fails a transaction of BEGIN, also one that comes before its statement runs. A routine may still
+        catch the errors of its own statements."""
         state = self.session.transaction_state
-        if state.has_begun and not state.is_failed and not self.configuration.converts_text:
-            self.session.warn("the transaction goes on after this error, and COMMIT stores its other changes")
+        if state.has_begun and not state.is_failed and not self.session.call_stack.depth:
+            self.session.fail()
 
     def _listed(self, text: str) -> LongLists | None:
         """Returns the text with parameters for its long lists, or None if it has no such lists or is of a kind that
@@ -422,7 +422,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return utility.run(self, statement, parameters)
         except QueryError as error:
             statement.placed(error)
-            self._warn_if_transaction_goes_on()
+            self._fail_transaction()
             raise
         except RecursionError:
             raise StatementTooComplex from None

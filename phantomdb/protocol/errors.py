@@ -133,7 +133,7 @@ def described(error: BaseException) -> dict[str, Any]:
             message["sqlstate"] = sqlstate
         message |= {
             name: value
-            for name in (*_FIELDS_OF_SQL, *_FIELDS, "earlier_code", *vars(error))
+            for name in (*_FIELDS_OF_SQL, *_FIELDS, *vars(error))
             if _is_field(name) and isinstance(value := getattr(error, name, None), str | int | float)
         }
         if number := getattr(error, "number", None):
@@ -165,11 +165,6 @@ def error_of(message: dict[str, Any]) -> Exception:
     if code.startswith("pymongo."):
         return _of_pymongo(code.removeprefix("pymongo."), text, message.get("details"))
     kind = _classes().get(code, PhantomError)
-    if (earlier := _classes().get(message.get("earlier_code", ""))) and not issubclass(earlier, kind):
-        from phantomdb.core.errors.statements import of_both
-
-        bases: tuple[type, type] = kind, earlier
-        kind = of_both(*bases)
     new: Any = OSError.__new__ if issubclass(kind, OSError) else Exception.__new__  # MemoryError's refuses subclasses
     error: PhantomError = new(kind)
     if kind is PhantomError:  # a code of a newer server
@@ -218,7 +213,6 @@ def _classes() -> dict[str, type[PhantomError]]:
         code = getattr(kind, "phantom_code", kind.code)
         if (
             isinstance(code, str)
-            and not hasattr(kind, "earlier_code")  # its second base may lead here before its first
             and not kind.__module__.startswith("phantomdb.server.")
             and (  # HTTP's errors
                 code not in by_code or ("code" in vars(kind) and issubclass(kind, by_code[code]))

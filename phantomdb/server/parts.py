@@ -91,16 +91,13 @@ def application(
     tls: ssl.SSLContext | None = None,
     host: Host | None = None,
     admission: Admission | None = None,
-    *,
-    home: Host | None = None,
 ) -> Starlette:
     """An ASGI application over an open database. The caller still owns the database, and closes it after the server has
     ended. `listeners` has sockets for the frontends' protocols, by name (wires.py); a frontend without a protocol
     raises FeatureNotSupported. `host` is given if the server may join a cluster, and `admission`, in place of
-    `options`, if it has further ports. `home` is the name that `host` had in 0.1.0.
+    `options`, if it has further ports.
 
     Backups and `listeners` start at once. They end with the ASGI lifespan, or when the database closes."""
-    host = host or home
     argument: object = database
     if isinstance(argument, str | os.PathLike):
         raise TypeError(f"application() takes an open database: phantomdb.open({os.fspath(argument)!r})")

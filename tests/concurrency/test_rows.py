@@ -173,7 +173,7 @@ class Bank:
         assert sql.execute(
             "SELECT count(*) FROM child WHERE parent IS NOT NULL AND parent NOT IN (SELECT id FROM parent)"
         ).fetchall() == [(0,)]
-        sql.session.run(self._check_indexes, writes=False)
+        sql.session.run_statement(self._check_indexes, writes=False)
 
     @staticmethod
     def _check_indexes(rows: RowTransaction) -> None:

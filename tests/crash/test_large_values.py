@@ -65,4 +65,4 @@ def test_rows_and_their_values_agree_after_kill_9(tmp_path: Path, threshold_byte
             stored = dict(db.sql("SELECT id, n FROM t").fetchall())
             assert all(stored[int(key)] >= int(n) for key, n in map(bytes.split, said.split(b"\n")[:-1]))
             assert (db.sql(BROKEN).scalar(), stored_values(db).total()) == (0, 4)
-            db.session().run(check_tables)
+            db.session().run_statement(check_tables)

@@ -4,16 +4,13 @@ see."""
 from __future__ import annotations
 
 import re
-import subprocess
-import sys
 import tomllib
 from fnmatch import fnmatchcase
-from importlib import import_module
 from pathlib import Path
 
 import pytest
 
-from phantomdb import old_names, plugin
+from phantomdb import plugin
 from phantomdb.errors import FeatureNotSupported
 from phantomdb.plugin import service
 from tests.support.paths import ROOT
@@ -48,44 +45,6 @@ def test_frontends_import_only_the_listed_extensions() -> None:
     }
     assert found
     assert not {(name, module) for name, module in found if not module.startswith((*allowed, "phantomdb.frontends"))}
-
-
-@pytest.mark.slow
-@pytest.mark.heavy
-@pytest.mark.parametrize(
-    "statement",
-    [
-        "from phantomdb.plugin.plans import Builder",
-        "from phantomdb.plugin.plans import *",
-        "from phantomdb.plugin import plans; Builder = plans.Builder",
-        "import phantomdb.plugin.plans; Builder = phantomdb.plugin.plans.Builder",
-        "from phantomdb.core.query.builder import Builder",
-        "from phantomdb.core.query import builder; Builder = builder.Builder",
-        "import phantomdb.core.query.builder; Builder = phantomdb.core.query.builder.Builder",
-    ],
-)
-def test_an_old_name_gives_the_class_of_today_to_a_new_process(statement: str) -> None:
-    program = f"{statement}\nimport phantomdb.plugin\nassert Builder is phantomdb.plugin.Builder"
-    subprocess.run([sys.executable, "-c", program], check=True)
-
-
-def test_names_that_no_release_had_are_not_found() -> None:
-    for name in ("phantomdb.plugin.unreleased", "phantomdb.core.query.unreleased"):
-        with pytest.raises(ModuleNotFoundError):
-            import_module(name)
-    assert not hasattr(import_module("phantomdb.plugin.plans"), "unreleased")
-
-
-def test_no_old_module_can_replace_a_published_name() -> None:
-    """Importing a submodule sets an attribute of its package."""
-    assert not set(old_names.PLUGIN_MODULES) & set(plugin.__all__)
-
-
-@pytest.mark.slow
-def test_the_product_imports_nothing_by_an_old_name() -> None:
-    old = {*old_names.MOVED, *(f"phantomdb.plugin.{name}" for name in old_names.PLUGIN_MODULES)}
-    paths = [path for folder in ("core", "cluster", "frontends", "phantomdb") for path in sources(folder)]
-    assert not {(path.name, name) for path in paths for name in old & set(IMPORT.findall(path.read_text("utf-8")))}
 
 
 @pytest.mark.slow

@@ -225,7 +225,7 @@ def compare(sql: SqlSession, text: str, is_ordered: bool, used: Counter[str]) ->
         with only(place, used) as counts:
             made = executor.prepare(optimized, sql.session.catalog, sql.session.engine, is_forced=True)
         assert made is not None
-        found = sql.session.run(lambda rows: made.run(rows.transaction.core, (), rows=rows), writes=False)
+        found = sql.session.run_statement(lambda rows: made.run(rows.transaction.core, (), rows=rows), writes=False)
         shown = [tuple(map(repr, row)) for row in found]
         return (shown if is_ordered else sorted(shown)), max(counts)
 

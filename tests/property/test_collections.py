@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Any
 
 import pytest
@@ -30,7 +31,7 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import compile_filter
-from phantomdb.frontends.document.sorting import compile_sort
+from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.updates.compiler import compile_update
 
 IDS = st.sampled_from([0, 1, 2, 3, 4.0, 2.5, "a", "b", None, True, Decimal128("1.5"), {"x": 1}])
@@ -132,7 +133,7 @@ class Collections(RuleBasedStateMachine):
             with suppress(BadValue):  # a partial one that lacks some of them
                 hinted = list(self.found.find(filter_).hint(name))
                 assert sorted(map(repr, hinted)) == sorted(map(repr, wanted))
-        order = compile_sort({path: way})
+        order = partial(sorted, key=compile_sort_key({path: way}))
         stop = skip + limit if limit else None
         given = list(self.found.find(filter_).sort(path, way).skip(skip).limit(limit))
         assert len(given) == len(wanted[skip:stop])

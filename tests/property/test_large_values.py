@@ -65,7 +65,7 @@ def count_of_large(rows: Rows) -> int:
 def assert_has(db: phantomdb.Database, rows: Rows) -> None:
     assert db.sql(f"SELECT {COLUMNS} FROM t ORDER BY id").fetchall() == sorted(rows.values())
     assert dict(stored_values(db)) == ({table_of(db, "t").id: count} if (count := count_of_large(rows)) else {})
-    db.session().run(check_tables)
+    db.session().run_statement(check_tables)
 
 
 class Run:

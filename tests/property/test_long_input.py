@@ -283,7 +283,7 @@ def test_long_and_malformed_input_gets_an_answer_or_a_coded_error_in_time(monkey
         gc.collect()
         gc.freeze()  # collecting what earlier tests have left would count for some call
         try:
-            sql.session.run(run)
+            sql.session.run_statement(run)
         finally:
             signal.signal(signal.SIGVTALRM, before)
     assert not sweep.faults, "\n".join(f"{name}: {fault}" for name, fault in sweep.faults.items())

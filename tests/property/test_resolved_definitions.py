@@ -145,7 +145,7 @@ def canonical(tree: object) -> object:
 
 
 def plans(sql: SqlSession) -> Iterator[tuple[object, list[str]]]:
-    for item in sql.session.run(lambda rows: rows.catalog).objects.values():
+    for item in sql.session.run_statement(lambda rows: rows.catalog).objects.values():
         if isinstance(item, Table | View | Domain | Function):
             trees = [one.query for one in holders(item) if isinstance(one, View)]
             trees += [one.with_calls or one.bound for one in holders(item) if isinstance(one, StoredExpression)]
@@ -180,7 +180,7 @@ def test_the_printed_text_binds_to_the_stored_plan(seed: int) -> None:
         for number, query in enumerate(QUERIES):
             sql.execute(f"CREATE VIEW kept.v{number} AS {query}")
         if seed % 2:
-            sql.session.run(lambda rows: sql.session.define(rows, as_released))
+            sql.session.run_statement(lambda rows: sql.session.define(rows, as_released))
         results = results_of_bodies(sql)
         for _ in range(2):
             run(sql, "SET search_path = ''; RESET DateStyle")

@@ -69,4 +69,4 @@ def sets_of(db: Any) -> list[CentreSet]:
         return [CentreSet.read(key[len(prefix) :], value) for key, value in rows.space.scan(prefix, after(prefix))]
 
     with session:
-        return session.run(read, writes=False)
+        return session.run_statement(read, writes=False)

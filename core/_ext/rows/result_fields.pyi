@@ -1,12 +1,21 @@
 """The base of Result (core/query/result): what each statement needs to make one, and to hand out its rows."""
 
 from collections.abc import Iterator, Sequence
-from typing import Any, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
-from phantomdb.core.query.result import ArrowSource, Result
+import pyarrow as pa
+
+from phantomdb.core.query.result import Result
 from phantomdb.core.values import Type
 
 _Row: TypeAlias = tuple[Any, ...]
+
+class _ArrowSource(Protocol):
+    """Rows that are Arrow already (core/query/vector/executor.py)."""
+
+    def fetchall(self) -> list[_Row]: ...
+    def parts(self, size: int, start: int = 0) -> Iterator[list[_Row]]: ...
+    def arrow(self) -> pa.Table: ...
 
 class TextRuns:
     """The base of KnownTexts, by which a cursor calls it."""
@@ -19,7 +28,7 @@ class ResultFields:
     tag: str
     row_count: int
     _rows: list[_Row] | None
-    _source: ArrowSource | None
+    _source: _ArrowSource | None
     _at: int  # rows fetched
     _parts: Iterator[list[_Row]] | None  # batches of a source, converted on demand
     _part: Sequence[_Row]  # the latest of them
@@ -29,7 +38,7 @@ class ResultFields:
         names: tuple[str, ...] = (),
         types: tuple[Type, ...] = (),
         _rows: list[_Row] | None = None,
-        _source: ArrowSource | None = None,
+        _source: _ArrowSource | None = None,
         tag: str = "",
         row_count: int = -1,
         _at: int = 0,

@@ -13,8 +13,8 @@ from phantomdb.core.values import Value
 
 _Row: TypeAlias = tuple[Any, ...]
 
-def require_unchanged(writer: RowWriter, row_key: bytes, mark: int, warn: Callable[[], None] | None = None) -> int:
-    """Raises TriggeredDataChange, or else calls `warn`, if the row was written since the transaction's `mark`."""
+def require_unchanged(writer: RowWriter, row_key: bytes, mark: int) -> int:
+    """Raises TriggeredDataChange if the row was written since the transaction's `mark`."""
 
 def set_checks(writer: RowWriter, checks: tuple[tuple[str | None, Callable[..., object]], ...]) -> None:
     """Sets what new rows must pass: (view, test of a row) for each WITH CHECK OPTION. The first may be (None, the
@@ -85,7 +85,6 @@ class RowUpdate(RowChange):
         numbers: SequenceStore,
         returning: tuple[RowExpression, ...] | None = None,
         returned: tuple[int, ...] = (),
-        warn: Callable[[], None] | None = None,
     ) -> None: ...
 
 class RowDelete(RowChange):

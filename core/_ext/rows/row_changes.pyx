@@ -66,9 +66,9 @@ cdef inline object listed(object changed):
     return list(changed) if type(changed) is Spool else changed
 
 
-cpdef int require_unchanged(RowWriter writer, bytes row_key, uint64_t mark, warn=None) except -1:
+cpdef int require_unchanged(RowWriter writer, bytes row_key, uint64_t mark) except -1:
     """Refuses to update a row that a trigger or function has written since `mark`: the new values were computed before
-    that, and would undo its change. With `warn` it calls that instead."""
+    that, and would undo its change."""
     cdef bytes key = writer.format.prefix + row_key
     cdef const char *data = PyBytes_AS_STRING(key)
     cdef size_t size = PyBytes_GET_SIZE(key)
@@ -77,9 +77,7 @@ cpdef int require_unchanged(RowWriter writer, bytes row_key, uint64_t mark, warn
     if status < 0:
         raise_status(status)
     if status and version.ts > mark and version.kind != KIND_DELETE:
-        if warn is None:
-            raise writer.rules.changed_meanwhile()
-        warn()
+        raise writer.rules.changed_meanwhile()
     return 0
 
 
@@ -305,10 +303,8 @@ cdef class RowUpdate(RowChange):
 
     cdef bint needs_key              # false: only records change
     cdef uint32_t *fields            # see fields_to_overwrite()
-    cdef object warn                 # see require_unchanged()
 
-    def __init__(self, Operation operation not None, numbers, tuple returning=None, tuple returned=(), warn=None):
-        self.warn = warn
+    def __init__(self, Operation operation not None, numbers, tuple returning=None, tuple returned=()):
         self.prepare((operation,), numbers, returning, returned)
         self.needs_key = (operation.sets_key or operation.has_steps or returning is not None or operation.indexes
                           or operation.parents or operation.children or operation.after_row)
@@ -333,7 +329,7 @@ cdef class RowUpdate(RowChange):
             if not writer.read_row(row[width], row[width + 1], work):
                 continue
             if work.is_disturbed:
-                require_unchanged(writer, row[width], mark, self.warn)
+                require_unchanged(writer, row[width], mark)
             if writer.update_row(self.operation, row[width], row, True, work):
                 count += 1
                 if results is not None:

@@ -15,7 +15,7 @@ cdef class CallStackFields:
     cdef public bint is_enclosed
 
 cdef class SessionFields:
-    cdef public SettingsFields _settings
+    cdef public SettingsFields settings
     cdef public TransactionFields transaction_state
     cdef public CallStackFields call_stack
     cdef public BackendFields backend

@@ -27,7 +27,7 @@ class CallStackFields:
     is_enclosed: bool
 
 class SessionFields:
-    _settings: Settings
+    settings: Settings
     transaction_state: TransactionState
     call_stack: CallStack
     backend: Backend

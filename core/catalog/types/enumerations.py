@@ -28,7 +28,6 @@ from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidNameSyntax,
     InvalidParameterValue,
-    of_both,
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Enumeration, Type
@@ -45,9 +44,7 @@ def create_enumeration(catalog: Catalog, schema: int, name: str, labels: tuple[s
 
 def _check_label(label: str, others: tuple[str, ...]) -> None:
     if not 0 < len(label.encode()) <= names.MAX_NAME_BYTES:
-        raise of_both(InvalidNameSyntax, InvalidParameterValue)(
-            f'invalid enum label "{label}": labels have 1 to {names.MAX_NAME_BYTES} bytes'
-        )
+        raise InvalidNameSyntax(f'invalid enum label "{label}": labels have 1 to {names.MAX_NAME_BYTES} bytes')
     if label in others:
         raise DuplicateObject(f'enum label "{label}" already exists')
 

@@ -224,7 +224,7 @@ def _ordered(
 
 
 def _warn(_left: object, _right: object) -> None:
-    """Released versions did not refuse such values. A role of the catalog is not told: a policy may hide the row."""
+    """Warns of values that have no order. A role of the catalog is not told: a policy may hide the row."""
     if (running := context.running()) is not None and isinstance(running.role, Role):
         context.warn(f"values of unlike types have no order, so their comparison is NULL; {_ADVICE}")
 

@@ -12,12 +12,10 @@ from typing import Any, AnyStr
 from phantomdb.core._ext.kernels import texts
 from phantomdb.core._ext.rows.row_expressions import Staged
 from phantomdb.core.errors.statements import (
-    CharacterNotInRepertoire,
     InvalidParameterValue,
     ProgramLimitExceeded,
     SubstringError,
     SyntaxFailure,
-    of_both,
 )
 from phantomdb.core.functions import duckdb_casts
 from phantomdb.core.functions.duckdb_sql import ASCII, PYTHON, fast
@@ -472,7 +470,7 @@ def _unistr(text: str) -> str:
     try:
         return decoded.encode("utf-16", "surrogatepass").decode("utf-16")  # a surrogate pair becomes one character
     except UnicodeDecodeError:
-        raise of_both(SyntaxFailure, CharacterNotInRepertoire)("invalid Unicode surrogate pair") from None
+        raise SyntaxFailure("invalid Unicode surrogate pair") from None
 
 
 scalar("unistr", (TEXT,), TEXT, _unistr, None, "the text with Unicode escapes replaced by their characters")

@@ -80,10 +80,6 @@ class _Compiler:
         self.expressions: list[plan.Expression] = []
         self.is_interleaved = effects.is_interleaved(statement, catalog, of_with)
         self.has_late_calls = self.is_interleaved and not effects.has_effects_in_query(statement)
-        has_calls_in_query = self.is_interleaved and (of_with or not self.has_late_calls)
-        self.warn = (
-            effects.warn_of_changed_row if has_calls_in_query and (traits_of(statement) | of_with) & WRITES else None
-        )
 
     # ---------------------------------------------------------------- the statements
 
@@ -139,9 +135,9 @@ class _Compiler:
         reads = {position for number, position in existing.items() if number in used}
         operation, on_update = self.updating(clause.assignments), None
         if table.partitioning is not None and (operation.before or self.rules.router.inputs & set(operation.positions)):
-            from phantomdb.core.tables.partition_writes import warn_of_move
+            from phantomdb.core.tables.partition_writes import refuse_move
 
-            reads, on_update = reads | self.rules.router.inputs, partial(warn_of_move, self.rules.router)
+            reads, on_update = reads | self.rules.router.inputs, partial(refuse_move, self.rules.router)
         return OnConflict(
             arbiter,
             operation,
@@ -164,7 +160,7 @@ class _Compiler:
         )
         change: RowChange
         if isinstance(statement, plan.Update):
-            change = RowUpdate(self.updating(assignments), self.numbers, *returned, self.warn)
+            change = RowUpdate(self.updating(assignments), self.numbers, *returned)
         else:
             self.operations.append((self.rules.deleting(), []))
             change = RowDelete(self.rules.deleting(), self.numbers, *returned)
@@ -223,7 +219,7 @@ class _Compiler:
             condition, *values = self.over_items(expressions)
             ordered = self.with_defaults(values, expressions[1:], clause.assignments)
             clauses.append(Clause(clause.is_matched, condition, self.merging(clause), ordered))
-        return self.program(RowMerge(self.rules, clauses, self.warn), key=0)
+        return self.program(RowMerge(self.rules, clauses), key=0)
 
     def merging(self, clause: plan.MergeClause) -> Operation | None:
         if clause.action is plan.MergeAction.NOTHING:

@@ -12,13 +12,11 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core import context
 from phantomdb.core.catalog.objects import Column, Table
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import EFFECTS, VOLATILE, WRITES, facts, traits_of
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.notices import warn_once
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -82,18 +80,6 @@ def _needs_query(part: object) -> bool:
     if isinstance(part, plan.Subquery):
         return bool(facts(part).traits & EFFECTS)
     return isinstance(part, plan.Call) and part.operation is Operation.CHANGE_SETTING
-
-
-def warn_of_changed_row() -> None:
-    """Called before an update of a row that a function in its query has changed. PostgreSQL refuses that, but released
-    versions did not."""
-    caller = context.caller()
-    assert caller is not None
-    warn_once(
-        caller[0].notices,
-        "the statement updates a row that one of its functions has changed, and may undo that change; call the "
-        "function in a statement of its own",
-    )
 
 
 def depends_on_order(expression: plan.Expression) -> bool:

@@ -15,7 +15,6 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import LockNotAvailable, QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.notices import warn_once
 from phantomdb.core.query.repetition import Repetition, StaleRows
 from phantomdb.core.storage.locks import Mode, RowMode, Target
 from phantomdb.core.storage.locks.holder import RowLock
@@ -39,10 +38,10 @@ def locked_tables(root: plan.Node) -> tuple[int, ...]:
 
 def begin(session: SessionState, rows: RowTransaction, tables: Sequence[int]) -> None:
     """Locks the locked_tables() of a statement, whether or not it will find rows. Raises InsufficientPrivilege for a
-    reader, and as RowTransaction.use_for_locking() does."""
+    reader, ReadOnlyTransaction, and as RowTransaction.use_for_locking() does."""
     session.identity.require_writing("lock rows")
-    if session.transaction_state.is_declared_read_only:  # PostgreSQL refuses it, but released versions did not
-        warn_once(session.notices, "a read-only transaction locks rows; leave out FOR UPDATE or FOR SHARE")
+    for table in tables:
+        session.transaction_state.require_writable("SELECT FOR UPDATE or FOR SHARE", table, rows.catalog)
     rows.transaction.term.require()  # or nothing would keep the rows from changing
     for table in tables:
         if not _passes_table(rows, table):

@@ -32,10 +32,10 @@ class Clause(NamedTuple):
 
 class RowMerge:
     """Applies the clauses of a MERGE. A source row begins with the row key of its match, or None. The expressions read
-    that row, followed by the tail (see ChangeProgram). `warn`: see require_unchanged()."""
+    that row, followed by the tail (see ChangeProgram)."""
 
-    def __init__(self, rules: TableRules, clauses: Sequence[Clause], warn: Callable[[], None] | None) -> None:
-        self._rules, self._clauses, self._warn = rules, clauses, warn
+    def __init__(self, rules: TableRules, clauses: Sequence[Clause]) -> None:
+        self._rules, self._clauses = rules, clauses
 
     def run(
         self,
@@ -69,7 +69,7 @@ class RowMerge:
                 checks[0][1](operation.event.lower(), False, old)  # only policies check a MERGE
             (values,) = computed_rows((whole,), clause.values)
             if operation.event == "UPDATE":
-                require_unchanged(writer, row_key, mark, self._warn)
+                require_unchanged(writer, row_key, mark)
             if row_key is None:
                 count += writer.insert_one(operation, values) is not None
             elif (

@@ -23,7 +23,6 @@ from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.statistics import StatisticsCache
 from phantomdb.core.query.rows import parts as row_plan
 from phantomdb.core.query.rows.executor import most_cost
-from phantomdb.core.support.old_members import old_members
 
 if TYPE_CHECKING:
     from phantomdb.core.query.copies.manager import ColumnCopies
@@ -171,19 +170,18 @@ def _columns(item: OperatorProfile) -> list[str]:
 # -------------------------------------------------------------------- plans
 
 
-@old_members(figures="statistics")
 class Tree:
     """The nodes of an optimized plan."""
 
     def __init__(
         self,
         catalog: Catalog,
-        figures: StatisticsCache,  # the name is released
+        statistics: StatisticsCache,
         is_verbose: bool,
         copies: ColumnCopies | None = None,
         groups_of: Callable[[Table], str | None] = lambda _: None,
     ) -> None:
-        self.catalog, self.statistics, self.is_verbose, self.copies = catalog, figures, is_verbose, copies
+        self.catalog, self.statistics, self.is_verbose, self.copies = catalog, statistics, is_verbose, copies
         self.groups_of = groups_of  # those that a read of a whole table asks
 
     def node(self, node: plan.Node) -> ExplainedNode:

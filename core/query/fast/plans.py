@@ -27,19 +27,16 @@ if TYPE_CHECKING:
 
 
 def prepare(
-    statement: plan.Statement | plan.Steps,
+    statement: plan.Statement,
     prepared: PreparedQueries,
     catalog: Catalog,
     tag: str,
     used: Iterable[int],
     *,
     is_typed: bool = False,
-) -> Prepared | None:
-    """Returns None only for the forms of plans that earlier releases built. `catalog`: the one with which the statement
-    was bound; `used`: the relations that it names. `is_typed`: its parameters always have the declared types, and
-    further ones may follow them."""
-    if isinstance(statement, plan.Steps) or (isinstance(statement, plan.Query) and statement.locks is not None):
-        return None
+) -> Prepared:
+    """Prepares a statement for the fast paths. `catalog`: the one with which it was bound; `used`: the relations that
+    it names. `is_typed`: its parameters always have the declared types, and further ones may follow them."""
     result = Prepared(statement, catalog, tag, tuple(used))
     try:
         guarded = result.guarded = prepared.guarded(statement, catalog)

@@ -82,13 +82,13 @@ def candidates_for_terms(
     key_terms: list[KeyTerm],
     conditions: Sequence[plan.Expression],
     implies: Callable[[Index], list[plan.Expression] | None],
-    figures: Statistics | None = None,  # the name is released
+    statistics: Statistics | None = None,
     *,
     is_ordered: bool = True,
 ) -> list[Access]:
     """candidates() for conditions whose terms are known. `implies` returns the conditions that an index's predicate
     already guarantees; None: the index may lack matching rows."""
-    return _accesses(Request(table, conditions, key_terms, {}, figures or NoStatistics(), is_ordered), implies)
+    return _accesses(Request(table, conditions, key_terms, {}, statistics or NoStatistics(), is_ordered), implies)
 
 
 def _accesses(request: Request, implies: Callable[[Index], list[plan.Expression] | None]) -> list[Access]:

@@ -23,14 +23,6 @@ T = TypeVar("T")
 PART_ROWS = 1000  # rows converted from Arrow at a time
 
 
-class ArrowSource(Protocol):
-    """Rows that are Arrow already (core/query/vector/executor.py)."""
-
-    def fetchall(self) -> list[Row]: ...
-    def parts(self, size: int, start: int = 0) -> Iterator[list[Row]]: ...
-    def arrow(self) -> pa.Table: ...
-
-
 class RowStream(Protocol):
     """Rows that can be read once: a Result, or a VectorResult while its transaction is open."""
 

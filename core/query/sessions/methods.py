@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
 from phantomdb.core.methods import SessionMethods
 from phantomdb.core.query.sessions.program_transactions import (
-    RowsWanted,
     SessionKeyValue,
     SessionTransaction,
 )
@@ -63,19 +62,13 @@ class ProgramSession(Session, SessionMethods):
         *,
         isolation: Isolation = "serializable",
         timeout_s: float = RUN_TIMEOUT_S,
-        **of_statement: bool,
     ) -> T:
         """Like Database.run(), in the session's transaction; if that is open, in a second one with the same role and
-        settings. A plug-in's function that takes `rows` is passed on to run_statement(), which had this name."""
-        if not of_statement and self.cancellation is None:  # inside a statement, only a plug-in calls it
-            try:
-                if not self.in_transaction:
-                    return self._run_transaction(function, isolation, timeout_s)
-                with closing(self.another()) as second:
-                    return second._run_transaction(function, isolation, timeout_s)
-            except RowsWanted:
-                pass
-        return self.run_statement(function, **of_statement)  # type: ignore[arg-type]
+        settings."""
+        if not self.in_transaction:
+            return self._run_transaction(function, isolation, timeout_s)
+        with closing(self.another()) as second:
+            return second._run_transaction(function, isolation, timeout_s)
 
     def _run_transaction(self, function: Callable[[SessionTransaction], T], level: Isolation, timeout_s: float) -> T:
         def begin(age: int | None) -> KeyTransaction:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import InvalidArgument, TransactionClosed
@@ -15,13 +15,8 @@ from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 from phantomdb.core.support.resource import Resource
-from phantomdb.core.tables.rows import RowTransaction
 
 _SAVEPOINT = "\0"  # no statement can name it
-
-
-class RowsWanted(BaseException):
-    """The function of run() takes its argument for a RowTransaction, as plug-ins of earlier releases do."""
 
 
 class SessionKeyValue:
@@ -79,7 +74,7 @@ class SessionTransaction(Resource, QueryMethods):
 
     def __init__(self, session: Session, *, is_run: bool) -> None:
         assert isinstance(session, QueryMethods)
-        self._session, self._is_run, self.is_open = session, is_run, True
+        self._session, self.is_open = session, True
         self._last, _ = session.transaction_state.current()  # SET TRANSACTION may replace it while it is open
         self._unread = session._unread = []
         session.transaction_state.is_owned = not is_run
@@ -161,11 +156,3 @@ class SessionTransaction(Resource, QueryMethods):
         engine = self._session.engine.store.engine
         if self._session.transaction_state.transaction is self._last and not engine.in_child:
             self.rollback()
-
-    if not TYPE_CHECKING:  # else a type checker would accept any name
-
-        def __getattr__(self, name: str) -> object:
-            """Earlier releases gave the session itself to a block, and its rows to the function of run()."""
-            if self._is_run and hasattr(RowTransaction, name):
-                raise RowsWanted
-            return getattr(self._session, name)

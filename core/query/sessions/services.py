@@ -19,11 +19,9 @@ from phantomdb.core.errors.statements import (
     LockNotAvailable,
     NotInThatState,
     QueryError,
-    UndefinedObject,
     UndefinedSchema,
     UndefinedTable,
     WrongObjectType,
-    of_both,
 )
 from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.roles import Role
@@ -40,7 +38,7 @@ def _missing(name: str) -> QueryError:
         with suppress(InvalidParameterValue):
             require_schema_of(name)
     except UndefinedSchema as cause:
-        error = of_both(UndefinedTable, UndefinedSchema)(str(cause))
+        error = UndefinedTable(str(cause))
         vars(error)["sqlstate"] = cause.sqlstate
         return error
     return UndefinedTable(f'relation "{name}" does not exist')
@@ -92,7 +90,7 @@ class SessionSequences(Struct, eq=False):
         if not session.identity.may_write:
             session.identity.require_writing("take values of sequences")
         sequence = self._find(name, catalog, "usage", "update")
-        session.transaction_state.require_movable("nextval()", sequence.id, catalog)
+        session.transaction_state.require_writable("nextval()", sequence.id, catalog)
         if self.rows is not None:
             self.rows.use_for_writing(sequence.id)
         elif sequence.id in session.engine.store.term.locks.strong:
@@ -119,7 +117,7 @@ class SessionSequences(Struct, eq=False):
         if (value := self._last_values().get(sequence)) is not None:
             return value
         if not self.session.is_borrowed:
-            raise of_both(NotInThatState, UndefinedObject)(f"{what} is not yet defined in this session")
+            raise NotInThatState(f"{what} is not yet defined in this session")
         if self.session.call_stack.has_committed:  # the client would run the procedure again
             raise NotInThatState(
                 f"a routed procedure cannot get {what} from an earlier statement after COMMIT; read it before"
@@ -140,7 +138,7 @@ class SessionSequences(Struct, eq=False):
     def set_value(self, name: str, value: int, is_called: bool) -> int:
         self.session.identity.require_writing("set sequences")
         sequence = self._find(name, self._catalog, "update")
-        self.session.transaction_state.require_movable("setval()", sequence.id, self._catalog)
+        self.session.transaction_state.require_writable("setval()", sequence.id, self._catalog)
         self.session.engine.tables.sequences.set(sequence, value, is_called)
         if is_called:
             self._last_values()[sequence.id] = value

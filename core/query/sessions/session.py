@@ -282,7 +282,7 @@ class Session(SessionState):
             self._refuse("there is already a transaction in progress")
         if self.commits is not None:
             self.commits.begin()
-        settings = self._settings
+        settings = self.settings
         if read_only is None:
             read_only = settings.values.get("default_transaction_read_only") == "on"
         self._open(isolation or settings.default_isolation, is_optimistic)
@@ -375,7 +375,7 @@ class Session(SessionState):
         state = self.transaction_state
         if state.rows is not None and self.temporary.are_used:
             definitions.end_temporary(self, state.rows.catalog, is_committed=is_committed)
-        if self._settings.after_rollback is not None or self.cursors:
+        if self.settings.after_rollback is not None or self.cursors:
             self.end_transaction(is_committed)
         state.transaction = state.rows = None
         state.is_failed = state.is_read_only = False
@@ -532,9 +532,6 @@ class Session(SessionState):
             function = partial(self._run_guarded, function)
         return self._runner.run(function, writes, uses_rows, is_query)
 
-    if not TYPE_CHECKING:  # its released name, which a ProgramSession has given to transactions
-        run = run_statement
-
     def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:
         """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
         are validated at every isolation level. Raises InsufficientPrivilege if the session's role is below `least`, the
@@ -643,7 +640,7 @@ class Session(SessionState):
 
     def execute(
         self,
-        statement: plan.Statement | plan.Steps,
+        statement: plan.Statement,
         parameters: Sequence[object] = (),
         tag: str = "",
         used: Iterable[int] = (),
@@ -653,8 +650,6 @@ class Session(SessionState):
         changed, unless the statement only reads, in a transaction of its own. Raises StalePlan if the catalog is not at
         `version`. Raises FieldMismatch if a plan.Field has another type; the error's `label` is its path. After either
         error nothing was done, and the statement may be planned again."""
-        if type(statement) is not plan.Query or statement.locks is not None:
-            statement = self._as_one_plan(statement)
         traits = facts(statement.plan).traits if isinstance(statement, plan.Query) else MODIFIES
         writes = bool(traits & MODIFIES)
         result = self.run_statement(
@@ -713,13 +708,6 @@ class Session(SessionState):
         if writes or not is_alone:  # afterwards: FOR UPDATE must be the first to read
             rows.fence_all(used, writes=writes)
         return result
-
-    def _as_one_plan(self, statement: plan.Statement | plan.Steps) -> plan.Statement:
-        if isinstance(statement, plan.Steps) or (isinstance(statement, plan.Query) and statement.locks is not None):
-            from phantomdb.core.plans.released import as_one_plan
-
-            return self.executor.prepared.derived(statement, as_one_plan)
-        return statement
 
     def _uses_rows(self, statement: plan.Statement) -> bool:
         """Whether the statement itself reads or writes rows. It is False for SELECT f(1) at "read committed", so that
@@ -790,19 +778,18 @@ class Session(SessionState):
         return self.run_statement(work, writes=False)
 
     def execute_many(
-        self, statement: plan.Statement | plan.Steps, parameters: Sequence[Sequence[object]], version: int | None = None
+        self, statement: plan.Statement, parameters: Sequence[Sequence[object]], version: int | None = None
     ) -> int:
         """Runs a bound change for each row of parameters, atomically, and returns the number of changed rows. StalePlan
         as for execute()."""
-        one = self._as_one_plan(statement)
 
         def work(rows: RowTransaction) -> int:
             _require_version(rows, version)
-            if isinstance(one, plan.Query):
-                return sum(max(0, self.executor.execute(one, rows, row, "").row_count) for row in parameters)
-            return self.executor.execute_many(one, rows, parameters)
+            if isinstance(statement, plan.Query):
+                return sum(max(0, self.executor.execute(statement, rows, row, "").row_count) for row in parameters)
+            return self.executor.execute_many(statement, rows, parameters)
 
-        return self.run_statement(work, target=one)
+        return self.run_statement(work, target=statement)
 
     def insert_rows(
         self, statement: plan.Insert, parameters: Sequence[Sequence[object]], used: Iterable[int], version: int

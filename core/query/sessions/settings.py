@@ -16,7 +16,6 @@ from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.sessions.session_fields import SettingsFields
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.storage.transactions import Isolation
-from phantomdb.core.support.old_members import old_members
 
 if TYPE_CHECKING:
     from phantomdb.core.roles import AnyRole
@@ -33,13 +32,6 @@ _DEFAULT_STYLES = {
 }
 _NO_CHANNELS: frozenset[str] = frozenset()
 EXTRA_CHECKS = frozenset(("shadowed_variables", "strict_multi_assignment", "too_many_rows"))
-
-
-class _Values(dict[str, str]):
-    """In 0.2.0 a session's `settings` was this dict, so programs call `settings.values()`."""
-
-    __slots__ = ()
-    __call__ = dict.values
 
 
 class PlpgsqlOptions(Struct, frozen=True, cache_hash=True):
@@ -75,8 +67,6 @@ def plpgsql_options(values: dict[str, str]) -> PlpgsqlOptions:
     )
 
 
-# In 0.2.0 a scope was the tuple of its first four fields.
-@old_members(**{name: f"_as_tuple.{name}" for name in ("__add__", "__getitem__", "__iter__", "__len__")})
 class Scope(Struct, frozen=True):
     """Everything in a session, beside the catalog, on which the plan of a text depends. Plan caches use it as a key.
     A session gets a new object with each change, so the fast paths compare scopes by identity."""
@@ -89,10 +79,6 @@ class Scope(Struct, frozen=True):
     role_id: int  # of a role of CREATE ROLE; else 0
     functions_generation: int  # of the Python functions
     plpgsql: PlpgsqlOptions = plpgsql_options({})
-
-    @property
-    def _as_tuple(self) -> tuple[tuple[str, ...], str, AnyRole, bool]:
-        return self.search_path, self.timezone, self.role, self.applies_policies
 
     def guard_key(self) -> tuple[AnyRole, bool, Styles | None, int, int]:
         """Returns the fields that still matter once a statement is bound, when core/access adds policies to it."""
@@ -115,12 +101,6 @@ class SettingsSnapshot(Struct, frozen=True):
 SettingsMark = tuple[SettingsSnapshot, SettingsSnapshot | None] | None
 
 
-_OF_DICTS = """__contains__ __delitem__ __eq__ __getitem__ __iter__ __len__ __or__ __ror__ __setitem__ clear copy get
-    items keys pop popitem setdefault update""".split()
-
-
-# In 0.2.0 a session's `settings` was the dict that is now `values`.
-@old_members(**{name: f"values.{name}" for name in _OF_DICTS})
 class Settings(SettingsFields):
     """What SET and LISTEN change in a session. `lock_owner` holds the session's advisory locks and its lock timeout.
     `after_restore` is called when earlier settings are back, since the role and the scope follow from them."""
@@ -129,7 +109,7 @@ class Settings(SettingsFields):
 
     def __init__(self, lock_owner: Owner, after_restore: Callable[[], None]) -> None:
         self._lock_owner, self._after_restore = lock_owner, after_restore
-        self.values = _Values()  # the texts of the settings that have been set, by name
+        self.values = {}  # the texts of the settings that have been set, by name
         self.default_isolation = "serializable"
         self.only_executor = None  # None: whichever fits
         self.statement_timeout_s = None
@@ -140,7 +120,7 @@ class Settings(SettingsFields):
 
     def set_values(self, values: dict[str, str]) -> None:
         """Replaces `values` by a copy of these."""
-        self.values = _Values(values)
+        self.values = dict(values)
 
     @property
     def lock_timeout_s(self) -> float:

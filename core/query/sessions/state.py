@@ -14,7 +14,6 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime
-from operator import attrgetter
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.rows.work_limit import require_thread
@@ -31,7 +30,6 @@ from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.support.old_members import old_members
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.temporary import TemporaryObjects
 
@@ -75,46 +73,6 @@ class OpenDatabase(Protocol):
     def store(self) -> LocalStore: ...
 
 
-def _assign_settings(session: SessionState, settings: Settings | dict[str, str]) -> None:
-    """Programs of 0.2.0 assign a dict."""
-    if isinstance(settings, dict):
-        session.settings.set_values(settings)
-        session.note_scope()
-    else:
-        session._settings = settings
-
-
-@old_members(
-    depth="call_stack.depth",
-    is_enclosed="call_stack.is_enclosed",
-    read_inside="call_stack.read_relations",
-    trigger_depth="call_stack.trigger_depth",
-    as_definer="identity.as_definer",
-    limits="identity.limited_rights",
-    log_in_as="identity.log_in_as",
-    login="identity.login",
-    may_write="identity.may_write",
-    policy_values="identity.policy_values",
-    require_role="identity.require_role",
-    require_writing="identity.require_writing",
-    rights="identity.rights",
-    role="identity.role",
-    session_user="identity.session_user",
-    user="identity.user",
-    channels="settings.channels",
-    default_isolation="settings.default_isolation",
-    lock_timeout_s="settings.lock_timeout_s",
-    only_executor="settings.only_executor",
-    statement_timeout_s="settings.statement_timeout_s",
-    end_for_good="transaction_state.end_for_good",
-    has_ended="transaction_state.has_ended",
-    is_failed="transaction_state.is_failed",
-    is_read_only="transaction_state.is_read_only",
-    note_lock="transaction_state.note_lock",
-    refuse="transaction_state.refuse",
-    require_open="transaction_state.require_open",
-    all_rows="transaction_state.rows",
-)
 class SessionState(SessionFields):
     """What a statement may ask of its session, and change in it. Session (session.py) adds running statements."""
 
@@ -128,8 +86,6 @@ class SessionState(SessionFields):
     has_row_work = False  # the last attempt has worked on so many rows, or so long, that the next keeps writers out
     has_run_set = False  # since a server has last told its client the settings; the values may be the same
     settings: Settings
-    if not TYPE_CHECKING:
-        settings = property(attrgetter("_settings"), _assign_settings)
 
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
@@ -153,7 +109,7 @@ class SessionState(SessionFields):
         self._make_routines: Callable[[ref[RowTransaction]], Routines] | None = None
         self.temporary = temporary = TemporaryObjects(name)
         self.advisory_holder = holder = AdvisoryHolder()
-        self._settings = settings = Settings(holder.owner, self._follow_settings)
+        self.settings = settings = Settings(holder.owner, self._follow_settings)
         self.notices: list[str] = Notices(settings)  # since the frontend has last cleared them
         self.call_stack = call_stack = CallStack()
         self.transaction_state = TransactionState(engine.tables, temporary, settings, call_stack)
@@ -323,8 +279,8 @@ class SessionState(SessionFields):
 
     def end_transaction(self, is_committed: bool) -> None:
         """Ends the settings and the cursors that last as long as a transaction."""
-        if self._settings.after_rollback is not None:
-            self._settings.end_transaction(is_committed)
+        if self.settings.after_rollback is not None:
+            self.settings.end_transaction(is_committed)
         if self.cursors:
             self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}
 
@@ -438,17 +394,3 @@ class SessionState(SessionFields):
         if table.is_flexible and identity.role is not Role.ADMIN and not identity.rights.sees_all(table):
             return self.engine.fields.declared(table)
         return self.engine.fields.of(table, self.transaction_state.rows)
-
-    # ---------------------------------------------------------------- released names of what the parts now do
-
-    def require(self, role: Role, what: str) -> None:
-        self.identity.require(role, what)
-
-    def renew(self, rows: RowTransaction) -> None:
-        self.transaction_state.renew(rows)
-
-    def refresh(self, rows: RowTransaction) -> bool:
-        return self.transaction_state.refresh(rows)
-
-    def unsaved(self, rows: RowTransaction, catalog: Catalog) -> Catalog | None:
-        return self.transaction_state.unsaved(rows, catalog)

@@ -159,9 +159,9 @@ class TransactionState(TransactionFields):
             return self._settings.values.get("default_transaction_read_only") == "on"
         return self.is_read_only and not self._call_stack.is_call_read_only
 
-    def require_movable(self, what: str, sequence: int, catalog: Catalog) -> None:
-        """Raises ReadOnlyTransaction if the transaction is read-only and the sequence is not temporary."""
-        if self.is_declared_read_only and all(item.id != sequence for item in self._temporary.inside(catalog)):
+    def require_writable(self, what: str, relation: int, catalog: Catalog) -> None:
+        """Raises ReadOnlyTransaction if the transaction is read-only and the table or sequence is not temporary."""
+        if self.is_declared_read_only and all(item.id != relation for item in self._temporary.inside(catalog)):
             raise ReadOnlyTransaction(f"cannot execute {what} in a read-only transaction")
 
     def find_savepoint(self, name: str) -> int:

@@ -33,7 +33,6 @@ from phantomdb.core.errors.statements import (
     UndefinedFunction,
     UndefinedObject,
     WrongObjectType,
-    of_both,
 )
 from phantomdb.core.functions.registry import overloads
 from phantomdb.core.query.notices import warning
@@ -265,12 +264,10 @@ def _type(ddl: DdlContext, kind: str, node: pg.Node) -> Usage:
         if (item := names.catalog.find_composite(names.path(names.schema_in(path)), path[-1])) is None:
             if oid_of_name(path[-1]) is None:
                 raise
-            raise of_both(FeatureNotSupported, UndefinedObject)(
-                f'the privileges on the built-in type "{path[-1]}" cannot be changed'
-            ) from None
+            raise FeatureNotSupported(f'the privileges on the built-in type "{path[-1]}" cannot be changed') from None
     assert item is not None
     if kind == "OBJECT_DOMAIN" and not isinstance(item, Domain):
-        raise of_both(WrongObjectType, UndefinedObject)(f'"{item.name}" is not a domain')
+        raise WrongObjectType(f'"{item.name}" is not a domain')
     return type_usage(names.catalog, item.id)
 
 

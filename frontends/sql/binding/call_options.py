@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import SyntaxFailure, WindowingError, WrongObjectType, of_both
+from phantomdb.core.errors.statements import WrongObjectType
 from phantomdb.frontends.sql.syntax.parse import names_of
 
 if TYPE_CHECKING:
@@ -17,8 +17,6 @@ def require_plain(call: pg.FuncCall) -> None:
     """Raises WrongObjectType if the call has a clause of aggregates or window functions."""
     name, position = names_of(call["funcname"])[-1], call.get("location")
     if "over" in call:
-        raise of_both(WrongObjectType, WindowingError)(
-            f"{name} is not a window function nor an aggregate function", position=position
-        )
+        raise WrongObjectType(f"{name} is not a window function nor an aggregate function", position=position)
     if any(option in call for option in OF_AGGREGATES):
-        raise of_both(WrongObjectType, SyntaxFailure)(f"{name} is not an aggregate function", position=position)
+        raise WrongObjectType(f"{name} is not an aggregate function", position=position)

@@ -31,7 +31,6 @@ from phantomdb.core.errors.statements import (
     UndefinedSchema,
     UndefinedTable,
     WrongObjectType,
-    of_both,
 )
 from phantomdb.core.types import Collation, UserRange
 from phantomdb.core.values import Composite, Enumeration, Type, composed
@@ -96,9 +95,7 @@ class Names:
         position, path = relation.get("location"), path_in(relation)
         schema = self.schema_in(path, position)
         if schema and schema not in SYSTEM_SCHEMAS and not self.has_schema(path):
-            raise of_both(UndefinedTable, UndefinedSchema)(
-                f'relation "{schema}.{path[-1]}" does not exist', position=position, table=path[-1]
-            )
+            raise UndefinedTable(f'relation "{schema}.{path[-1]}" does not exist', position=position, table=path[-1])
 
     def creation_schema(self, name: str = "", position: int | None = None) -> Schema:
         """Returns the schema of a new object: the named one, or the first of the search path that exists. That of

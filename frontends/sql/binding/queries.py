@@ -130,8 +130,7 @@ class QueryBinder(BaseQueryBinder):
         return tables, depth
 
     def _hoist(self, table: plan.CommonTable, position: int | None) -> None:
-        """Moves a change from a nested WITH to the statement's own, so that it runs exactly once. PostgreSQL refuses
-        such a change, but released versions ran it."""
+        """Moves a change from a nested WITH to the statement's own, so that it runs exactly once."""
         inside = list(walk(table.plan))
         own = [one for part in inside if isinstance(part, plan.With) for one in part.tables]
         read = {part.table for part in inside if isinstance(part, plan.CommonScan)}

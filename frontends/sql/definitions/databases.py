@@ -22,7 +22,6 @@ from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InsufficientPrivilege,
     InvalidObjectDefinition,
-    InvalidParameterValue,
     UndefinedDatabase,
 )
 from phantomdb.core.query.notices import warning
@@ -101,19 +100,12 @@ def _with_limit(name: str, limit: int, catalog: Catalog) -> Change:
 
 
 def _default_collation(ddl: DdlContext, locale: Mapping[str, str]) -> Collation | None:
-    """Returns the collation that the options ask for; None for code points. Earlier releases took any LOCALE and
-    LC_COLLATE, so one that cannot be obeyed only gives a warning."""
+    """Returns the collation that the options ask for; None for code points. Raises InvalidParameterValue."""
     provider = locale.get("locale_provider", "libc").lower()
     if provider != "icu" and "icu_locale" in locale:
         raise InvalidObjectDefinition("ICU locale cannot be specified unless locale provider is ICU")
     written = locale.get("icu_locale" if provider == "icu" else "lc_collate", locale.get("locale", "C"))
-    try:
-        collation = default_collation(written, is_of_libc=provider != "icu")
-    except InvalidParameterValue as error:
-        if "icu_locale" in locale:
-            raise
-        ddl.notice(warning(f"the database orders texts by code point: {error}"))
-        return None
+    collation = default_collation(written, is_of_libc=provider != "icu")
     if collation and _has_older_nodes():
         ddl.notice(warning("the database orders texts by code point: a locale needs `phantomdb cluster finalize`"))
         return None

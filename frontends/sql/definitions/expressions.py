@@ -247,7 +247,7 @@ def _is_immutable(queries: BaseQueryBinder, bound: plan.Expression, clause: Clau
     if any(plan.called_routine(part) is not None or plan.calls_python(part) for part in parts):
         whole = transform(bound, trusted)
         parts = list(walk(transform(inlined(queries, (whole, *others)), trusted)))
-    if clause is GENERATED:  # earlier releases allow this call there
+    if clause is GENERATED:  # stored columns have this call
         parts = [part for part in parts if not (isinstance(part, plan.Call) and part.operation is Operation.TYPE_OF)]
     return all(_volatility(part) is Volatility.IMMUTABLE for part in parts) and (
         clause is GENERATED or not any(map(_is_stable_there, parts))

@@ -1,7 +1,7 @@
 """CREATE EXTENSION and ALTER EXTENSION.
 
-For an extension that is always there (core/catalog/extensions.py) earlier releases accepted these statements whatever
-their options said. So a mistake in them gives a notice, where another extension gives PostgreSQL's error.
+An extension that is always there (core/catalog/extensions.py) works whatever the options of these statements say. So
+a mistake in them gives a notice, where another extension gives PostgreSQL's error.
 """
 
 from __future__ import annotations

@@ -48,12 +48,10 @@ from phantomdb.core.catalog.work import Change, EndAtCommit
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
-    InvalidColumnReference,
     InvalidDefinition,
     InvalidParameterValue,
     SyntaxFailure,
     WrongObjectType,
-    of_both,
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.declared_types import declared_types
@@ -404,9 +402,7 @@ def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
     query = ddl.queries.resolve_types(ddl.queries.bind(query_node))
     names = names_of(into.get("colNames", []))
     if len(names) > len(query.names):
-        raise of_both(SyntaxFailure, InvalidColumnReference)(
-            "too many column names were specified", position=location_of(query_node)
-        )
+        raise SyntaxFailure("too many column names were specified", position=location_of(query_node))
     types = declared_types(query, query.columns, ddl.names.catalog.view_types, must_be_certain=True)
     columns = tuple(
         ColumnDefinition(shown, ddl.names.collated(_kept_type(ddl.names.catalog, column, type_), {}))

@@ -23,6 +23,7 @@ from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InsufficientPrivilege,
     InvalidFunctionDefinition,
+    InvalidParameterValue,
     QueryError,
     SyntaxFailure,
     UndefinedFunction,
@@ -182,8 +183,10 @@ def with_parameters(ddl: DdlContext, function: Function, nodes: Sequence[pg.Node
         body = item["FunctionParameter"]
         mode, name = _MODES[body["mode"].removeprefix("FUNC_PARAM_")], body.get("name", "")
         if mode == "o" and function.is_procedure:  # CALL passes these, too
+            if "defexpr" in body:
+                raise InvalidFunctionDefinition("only input parameters can have default values")
             mode = "b"
-            out_positions += [] if "defexpr" in body else [len(passed)]  # earlier releases allow a default
+            out_positions.append(len(passed))
         type_, domain = declared_type(ddl.names, body["argType"], is_of_aggregate=function.language == "internal")
         if type_ == RECORD and mode != "o" and function.language == "sql":
             raise InvalidFunctionDefinition("SQL functions cannot have arguments of type record")
@@ -290,10 +293,14 @@ def _with_options(ddl: DdlContext, function: Function, options: Sequence[pg.DefE
                 [] if body["kind"] == "VAR_RESET_ALL" else [item for item in function.settings if item[0] != setting]
             )
             function = replace(function, settings=tuple(others if value is None else [*others, (setting, value)]))
+        elif name in ("cost", "rows") and function.is_procedure:
+            raise InvalidFunctionDefinition("invalid attribute in procedure definition")
         elif name == "cost":
-            function = replace(function, cost=_estimate(ddl, option, applies=not function.is_procedure))
+            function = replace(function, cost=_estimate(option))
         elif name == "rows":
-            function = replace(function, rows=_estimate(ddl, option, applies=function.is_set))
+            if not function.is_set:
+                raise InvalidParameterValue("ROWS is not applicable when function does not return a set")
+            function = replace(function, rows=_estimate(option))
         elif name == "window":
             ddl.notice("WINDOW has no effect here")
         elif name not in _NO_EFFECT:
@@ -301,13 +308,11 @@ def _with_options(ddl: DdlContext, function: Function, options: Sequence[pg.DefE
     return function
 
 
-def _estimate(ddl: DdlContext, option: pg.DefElem, *, applies: bool) -> float | None:
-    """Returns the number of COST or ROWS. Earlier releases accept what PostgreSQL refuses, so that gives a notice."""
-    with suppress(QueryError):
-        if applies and (number := read_float(option_text(option), 32)) > 0:
-            return number
-    ddl.notice(f"{option['defname'].upper()} is left out: it is out of range, or not for this kind of routine")
-    return None
+def _estimate(option: pg.DefElem) -> float:
+    """Returns the number of COST or ROWS. Raises InvalidParameterValue."""
+    if (number := read_float(option_text(option), 32)) <= 0:
+        raise InvalidParameterValue(f"{option['defname'].upper()} must be positive")
+    return number
 
 
 def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_replace: bool) -> Change:
@@ -348,17 +353,12 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
 
 
 def _with_body_resolved(ddl: DdlContext, catalog: Catalog, function: Function) -> Function:
-    """Resolves BEGIN ATOMIC or RETURN. Earlier releases accept a body that does not bind yet, so that only warns."""
+    """Resolves BEGIN ATOMIC or RETURN, so the body must bind now."""
     if (body := ddl.statement.node.get("CreateFunctionStmt", {}).get("sql_body")) is None:
         return function
     names = ddl.names_in(catalog.with_object(function))
     names.fields = ddl.names.fields
-    try:
-        return with_body_resolved(names, function, is_return="ReturnStmt" in body)
-    except QueryError as error:
-        message = f"the names in {function.name} will be looked up at each call, as in a body in quotes: {error}"
-        ddl.notice(warning(message, error.sqlstate))
-        return function
+    return with_body_resolved(names, function, is_return="ReturnStmt" in body)
 
 
 def with_types(
@@ -535,7 +535,7 @@ def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str, *, if
             or with_types(catalog, functions, swapped)
             or _with_inputs(catalog, functions, types)
         )
-        if function is None and not if_exists:  # programs for earlier releases may name any type of text
+        if function is None and not if_exists:  # earlier releases have stored one function for all types of text
             function = with_types(catalog, functions, types, any_text=True)
         shown = f"{shown}({', '.join(map(str, types))})"
     if function is None:

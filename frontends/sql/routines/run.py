@@ -478,9 +478,7 @@ class Interpreter:
         self._sql: BaseSqlSession = session.frontend("sql")
         self._programs, self._triggers = session.engine.shared(Programs), session.engine.shared(Triggers)
 
-    def call(
-        self, function: Function, arguments: Sequence[object], columns: Sequence[Type] | None, attempt: None = None
-    ) -> Any:
+    def call(self, function: Function, arguments: Sequence[object], columns: Sequence[Type] | None) -> Any:
         """Returns the value of a function; with `columns`, its rows."""
         return self.prepared(function, self._sql.session.transaction_state.current()[1].catalog)(arguments, columns)
 
@@ -492,9 +490,7 @@ class Interpreter:
             return lambda arguments, _columns: fold(self._sql, function, arguments)
         return partial(self._programs.of(function, catalog).call, self._sql)
 
-    def fire(
-        self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None, attempt: None = None
-    ) -> Row | None:
+    def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
         """Returns the row that the trigger's function returns, or None for NULL."""
         rows = self._sql.session.transaction_state.rows
         assert rows is not None

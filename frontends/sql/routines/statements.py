@@ -25,7 +25,6 @@ from phantomdb.core.errors.statements import (
     NullValueNotAllowed,
     SyntaxFailure,
     UndefinedObject,
-    of_both,
 )
 from phantomdb.core.query.result import PART_ROWS, Result, Row
 from phantomdb.core.query.rows.paused import LazyRows
@@ -458,7 +457,7 @@ class Compiler:
                 finally:
                     frame.sql.loop_rows.pop().close()
             if not rows.has_rows:
-                raise of_both(InvalidCursorDefinition, SyntaxFailure)("FOR needs a statement that returns rows")
+                raise InvalidCursorDefinition("FOR needs a statement that returns rows")
             jump = loop.over(frame, rows, row)
             if not frame.values[FOUND]:
                 destination.assign(frame, None, row)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import DuplicateStatement, QueryError, SyntaxFailure, UndefinedStatement
+from phantomdb.core.errors.statements import DuplicateStatement, SyntaxFailure, UndefinedStatement
 from phantomdb.core.query.result import Result
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.coercion import undeclared
@@ -12,7 +12,7 @@ from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.datatypes import parameter_type
 from phantomdb.frontends.sql.parameters import Parameters, used_values
 from phantomdb.frontends.sql.settings import PreparedStatement
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, query_of
+from phantomdb.frontends.sql.syntax.parse import Statement, query_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -56,19 +56,7 @@ def prepared_call(
 
         for value, type_, domain in zip(values, prepared.types, prepared.domains, strict=True):
             require_domains(sql.names().catalog, value, type_, domain)
-    return prepared.statement, _as_declared(sql, prepared, values)
-
-
-def _as_declared(sql: BaseSqlSession, prepared: PreparedStatement, values: list[object]) -> list[object]:
-    """Gives the values their declared types. If the statement cannot be bound with those, the values' classes decide:
-    earlier releases always went by them, and what ran there must still run."""
-    declared = used_values(prepared.statement.parameters, values, prepared.types)
-    try:
-        if prepared.statement.kind in ("SelectStmt", *CHANGES):  # the protocol prepares others, too
-            sql.bind(prepared.statement, declared)
-    except QueryError:
-        return list(declared)
-    return declared
+    return prepared.statement, used_values(prepared.statement.parameters, values, prepared.types)
 
 
 def run_execute(sql: BaseSqlSession, statement: Statement, node: pg.ExecuteStmt, parameters: Parameters) -> Result:

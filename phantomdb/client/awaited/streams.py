@@ -63,7 +63,7 @@ class AsyncSubscription(AsyncGenerator[T, None]):
         return item
 
     async def athrow(self, error: type[BaseException] | BaseException, /, *_: object) -> T:
-        """With asend(), this gives it anext() and aclose(), like the generator that it was in earlier releases."""
+        """With asend(), this gives it anext() and aclose(), like a generator."""
         self.close()
         raise error
 

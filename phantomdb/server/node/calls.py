@@ -682,9 +682,9 @@ class Calls(SessionCalls):
         is_inside = self.transaction is not None
         if method == "get_for_update" and not is_inside:
             raise InvalidArgument("get_for_update needs a transaction: send begin first")
-        (self.inner or self.session).require(Role.READER, "use keys and values")
+        (self.inner or self.session).identity.require(Role.READER, "use keys and values")
         if method not in ("get", "multi_get", "scan", "snapshot"):
-            (self.inner or self.session).require(Role.WRITER, "change keys")
+            (self.inner or self.session).identity.require(Role.WRITER, "change keys")
             if self.receipts is not None and not is_inside:
                 with self.database.transaction() as transaction:  # it has read nothing, and meets nobody
                     getattr(transaction.kv, method)(*arguments)

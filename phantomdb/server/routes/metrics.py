@@ -11,7 +11,7 @@ from itertools import accumulate
 from typing import TYPE_CHECKING
 
 from prometheus_client import CollectorRegistry
-from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric, UnknownMetricFamily
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from starlette.responses import Response
 
@@ -100,7 +100,6 @@ class _ServerMetrics:
                 continue
             if name in _COUNTERS:
                 yield CounterMetricFamily(f"phantomdb_store_{name}", "See `phantomdb stats`", statistic)
-                yield UnknownMetricFamily(f"phantomdb_store_{name}", "The earlier name of its counter", statistic)
             else:
                 yield GaugeMetricFamily(f"phantomdb_store_{name}", "See `phantomdb stats`", statistic)
 

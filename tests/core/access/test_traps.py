@@ -402,15 +402,19 @@ def test_a_frontend_that_knows_nothing_of_rules_gets_no_hidden_row(db: Any) -> N
         [(2,)],
     ]
     bob = user(db, "bob")
-    assert bob.run(lambda rows: [row for _, row in rows.scan(rows.layout(table.id))]) == [(2, "bob", "hidden", HIDDEN)]
+    assert bob.run_statement(lambda rows: [row for _, row in rows.scan(rows.layout(table.id))]) == [
+        (2, "bob", "hidden", HIDDEN)
+    ]
     for work in (
         lambda rows: list(rows.space.scan()),
         lambda rows: rows.clear(rows.layout(table.id)),
         lambda rows: RowStatement(rows).writer(table.id).insert([9, "ada", None, DEFAULT]),
     ):
         with pytest.raises(InsufficientPrivilege):
-            bob.run(work)
-    assert not bob.run(lambda rows: RowStatement(rows).writer(table.id).delete(rows.layout(table.id).keys.encode([1])))
+            bob.run_statement(work)
+    assert not bob.run_statement(
+        lambda rows: RowStatement(rows).writer(table.id).delete(rows.layout(table.id).keys.encode([1]))
+    )
 
 
 @pytest.mark.parametrize("text", ["TRUNCATE note, share", "TRUNCATE tag CASCADE"])

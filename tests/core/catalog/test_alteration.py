@@ -12,7 +12,8 @@ from phantomdb.core.catalog import constraints as key
 from phantomdb.core.catalog.catalog import PUBLIC_ID, Catalog
 from phantomdb.core.catalog.constraints import CheckDefinition, ForeignKeyDefinition, IndexDefinition, KeyDefinition
 from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefinition
-from phantomdb.core.catalog.kinds.released import drop_relations, rename_relation
+from phantomdb.core.catalog.kinds.dropping import drop_objects
+from phantomdb.core.catalog.kinds.renaming import rename_object
 from phantomdb.core.catalog.objects import (
     IndexColumn,
     View,
@@ -37,32 +38,30 @@ from tests.support.tables.catalogs import PRIMARY, columns, find, fresh, make, u
 def test_dropping_a_table_takes_its_indexes_along() -> None:
     column = ColumnDefinition("a", INT, sequence=SequenceDefinition())
     catalog, table = make(fresh(), "t", KeyDefinition(("b",)), of=(column, *columns("b")))
-    change = drop_relations(catalog, [table.id], cascade=False)
+    change = drop_objects(catalog, [table.id], cascade=False)
     assert change.work == tuple(map(DropRange, (table.id, table.indexes[0].id, table.large_values_id)))
     assert change.catalog.objects == fresh().objects
 
 
 def test_a_table_with_dependents_is_dropped_only_by_cascade() -> None:
     catalog, target = make(fresh(), "target", PRIMARY, ForeignKeyDefinition(("b",), key.SELF))
-    drop_relations(catalog, [target.id], cascade=False)  # a foreign key to itself is no obstacle
+    drop_objects(catalog, [target.id], cascade=False)  # a foreign key to itself is no obstacle
     catalog, user = make(catalog, "user", ForeignKeyDefinition(("a",), target.id), CheckDefinition(uses(1)))
     catalog = view_of(catalog, "v", (target.id, (1,)), (user.id, ())).catalog
     catalog = view_of(catalog, "w", views=(find(catalog, "v").id,)).catalog
     with pytest.raises(errors.DependentObjects) as caught:
-        drop_relations(catalog, [target.id], cascade=False)
+        drop_objects(catalog, [target.id], cascade=False)
     assert str(caught.value).startswith(
         "cannot drop table target because other objects depend on it: view v, view w, "
         "constraint user_a_fkey on table user; "
     )
-    change = drop_relations(catalog, [target.id], cascade=True)
+    change = drop_objects(catalog, [target.id], cascade=True)
     assert change.work == (DropRange(target.id), DropRange(target.large_values_id))
     assert [item.name for item in change.catalog.relations(PUBLIC_ID)] == ["user"]
     assert change.catalog.table(user.id) == replace(user, foreign_keys=())
     # all named in one statement
     ids = [find(catalog, name).id for name in ("v", "target", "user", "w")]
-    assert drop_relations(catalog, ids, cascade=False).catalog.objects == fresh().objects
-    with pytest.raises(errors.UndefinedTable):
-        drop_relations(catalog, [target.id, 999], cascade=True)
+    assert drop_objects(catalog, ids, cascade=False).catalog.objects == fresh().objects
 
 
 def test_many_dependents_are_not_all_named() -> None:
@@ -70,7 +69,7 @@ def test_many_dependents_are_not_all_named() -> None:
     for number in range(25):
         catalog = view_of(catalog, f"v{number}", (table.id, ())).catalog
     with pytest.raises(errors.DependentObjects, match=r"view v19 and 5 more;"):
-        drop_relations(catalog, [table.id], cascade=False)
+        drop_objects(catalog, [table.id], cascade=False)
 
 
 def test_a_sequence_in_use_is_dropped_only_by_cascade() -> None:
@@ -78,13 +77,13 @@ def test_a_sequence_in_use_is_dropped_only_by_cascade() -> None:
     catalog, table = make(fresh(), "t", of=(serial,))
     (sequence,) = catalog.sequences(PUBLIC_ID)
     with pytest.raises(errors.DependentObjects, match="default value for column a of table t"):
-        drop_relations(catalog, [sequence.id], cascade=False)
-    after = drop_relations(catalog, [sequence.id], cascade=True).catalog
+        drop_objects(catalog, [sequence.id], cascade=False)
+    after = drop_objects(catalog, [sequence.id], cascade=True).catalog
     assert after.table(table.id).columns[0].sequence is None and after.sequences(PUBLIC_ID) == []
     catalog, _ = make(fresh(), "t", of=(replace(serial, identity="always"),))
     for cascade in (False, True):
         with pytest.raises(errors.DependentObjects, match="column a of table t requires it"):
-            drop_relations(catalog, [catalog.sequences(PUBLIC_ID)[0].id], cascade=cascade)
+            drop_objects(catalog, [catalog.sequences(PUBLIC_ID)[0].id], cascade=cascade)
 
 
 # -------------------------------------------------------------------- alter table
@@ -196,7 +195,7 @@ def test_a_column_with_dependents_is_dropped_only_by_cascade() -> None:
     with pytest.raises(errors.DependentObjects, match="view w"):
         alter.drop_column(catalog, table.id, "b")
     alter.drop_column(catalog, table.id, "c")
-    catalog = drop_relations(catalog, [find(catalog, "v").id], cascade=False).catalog
+    catalog = drop_objects(catalog, [find(catalog, "v").id], cascade=False).catalog
     catalog = alter.drop_column(catalog, table.id, "twice").catalog
     with pytest.raises(errors.DependentObjects, match="constraint user_a_fkey on table user"):
         alter.drop_column(catalog, table.id, "a")
@@ -279,12 +278,12 @@ def test_a_rename_changes_only_the_name() -> None:
     with pytest.raises(errors.UndefinedColumn):
         alter.rename_column(catalog, table.id, "z", "y")
 
-    renamed = rename_relation(catalog, table.id, "r")
+    renamed = rename_object(catalog, table.id, "r").catalog
     assert renamed.table(table.id) == replace(before, name="r") and find(renamed, "t") is None
-    assert isinstance(find(rename_relation(catalog, find(catalog, "v").id, "w"), "w"), View)
+    assert isinstance(find(rename_object(catalog, find(catalog, "v").id, "w").catalog, "w"), View)
     for wrong in ("t", "v", "t_pkey", "check"):
         with pytest.raises(errors.DuplicateTable):
-            rename_relation(catalog, table.id, wrong)
+            rename_object(catalog, table.id, wrong)
 
     def shown(after: Catalog) -> list[str]:
         of = after.table(table.id)

@@ -24,7 +24,8 @@ from phantomdb.core.catalog.definition import (
     create_table,
 )
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, VERSION_KEY, counter_key, object_key, statistics_key
-from phantomdb.core.catalog.kinds.released import drop_relations, drop_schema, rename_relation, rename_schema
+from phantomdb.core.catalog.kinds.dropping import drop_objects
+from phantomdb.core.catalog.kinds.renaming import rename_object
 from phantomdb.core.catalog.objects import (
     Column,
     ColumnStatistics,
@@ -166,7 +167,7 @@ def test_a_loaded_catalog_equals_the_saved_one(opened: Opener) -> None:
         saved = make(db, cache_of(db), "a", "b", "c")
         with db.transaction() as txn:
             cache = cache_of(db)
-            cache.change(txn, drop_relations(cache.at(txn), [table_named(saved, "b").id], cascade=False).catalog)
+            cache.change(txn, drop_objects(cache.at(txn), [table_named(saved, "b").id], cascade=False).catalog)
             saved = cache.at(txn)
     with opened() as db:
         with db.transaction() as txn:
@@ -330,7 +331,7 @@ def test_changing_a_table_refuses_its_concurrent_writers(db: phantomdb.Database)
     catalog = make(db, cache, "a", "b")
     of_a, of_b = (fenced(db, table_named(catalog, name).id) for name in "ab")
     with db.transaction() as txn:
-        cache.change(txn, rename_relation(cache.at(txn), table_named(catalog, "a").id, "c"))
+        cache.change(txn, rename_object(cache.at(txn), table_named(catalog, "a").id, "c").catalog)
     of_b.commit()
     with pytest.raises(RetryableConflict):
         of_a.commit()
@@ -355,7 +356,7 @@ def test_a_new_foreign_key_refuses_concurrent_writers_of_its_target(db: phantomd
             if how == "added"
             else drop_constraint(now, user, "fk").catalog
             if how == "dropped"
-            else drop_relations(now, [user], cascade=False).catalog,
+            else drop_objects(now, [user], cascade=False).catalog,
         )
     another.commit()
     with pytest.raises(RetryableConflict):
@@ -367,8 +368,8 @@ def test_a_new_foreign_key_refuses_concurrent_writers_of_its_target(db: phantomd
 
 def test_public_can_be_renamed_dropped_and_made_again(opened: Opener) -> None:
     for step in (
-        lambda catalog: rename_schema(catalog, PUBLIC_ID, "mine"),
-        lambda catalog: drop_schema(catalog, PUBLIC_ID).catalog,
+        lambda catalog: rename_object(catalog, PUBLIC_ID, "mine").catalog,
+        lambda catalog: drop_objects(catalog, [PUBLIC_ID], cascade=False).catalog,
         lambda catalog: create_schema(catalog, MAIN_ID, "public").catalog,
     ):
         with opened() as db:
@@ -408,7 +409,7 @@ def test_dropping_a_table_removes_its_sequence_counters_and_statistics(db: phant
     ]
     assert None not in keys.multi_get(owned)
     with db.transaction() as txn:
-        cache.change(txn, drop_relations(cache.at(txn), [table.id], cascade=False).catalog)
+        cache.change(txn, drop_objects(cache.at(txn), [table.id], cascade=False).catalog)
     assert keys.multi_get(owned) == [None] * 5
 
 
@@ -422,7 +423,6 @@ def test_statistics_are_stored_without_a_new_version(db: phantomdb.Database) -> 
     with db.transaction() as txn:
         save_statistics(keys_of(txn), found)
     assert cache.statistics(table) == found == load_statistics(keys, table)
-    assert storage.all_statistics(keys) == {table: found}
     assert cache.at(db.transaction()).version == catalog.version
 
 
@@ -489,7 +489,7 @@ def test_functions_are_found_after_a_change_without_reading_all_objects() -> Non
     with phantomdb.open(":memory:") as db:
         db.sql("""CREATE FUNCTION f(int) RETURNS int RETURN 1; CREATE FUNCTION g(text) RETURNS int RETURN 2;
             ALTER FUNCTION g RENAME TO f""")
-        catalog = db.session().run(lambda rows: rows.catalog)
+        catalog = db.session().run_statement(lambda rows: rows.catalog)
     catalog.objects = Mock(wraps=catalog.objects, spec=["get", "changed"])
     first, second = catalog.functions(PUBLIC_ID, "f")
     assert not catalog.functions(PUBLIC_ID, "g")

@@ -14,7 +14,8 @@ from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import MAIN_ID, PUBLIC_ID
 from phantomdb.core.catalog.constraints import CheckDefinition, ForeignKeyDefinition, IndexDefinition, KeyDefinition
 from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefinition, TableDefinition
-from phantomdb.core.catalog.kinds.released import drop_database, drop_relations, drop_schema, rename_schema
+from phantomdb.core.catalog.kinds.dropping import drop_objects
+from phantomdb.core.catalog.kinds.renaming import rename_object
 from phantomdb.core.catalog.objects import (
     ROW_ID,
     Action,
@@ -551,7 +552,7 @@ def test_sequences_are_created_altered_and_dropped() -> None:
     assert change.catalog.sequence(change.created) == Sequence(change.created, PUBLIC_ID, "s")
     altered = define.alter_sequence(change.catalog, change.created, SequenceDefinition(increment=5, is_cyclic=True))
     assert altered.sequence(change.created) == Sequence(change.created, PUBLIC_ID, "s", increment=5, is_cyclic=True)
-    assert drop_relations(altered, [change.created], cascade=False).catalog.sequences(PUBLIC_ID) == []
+    assert drop_objects(altered, [change.created], cascade=False).catalog.sequences(PUBLIC_ID) == []
 
 
 def test_dropping_a_schema_or_database_drops_its_contents() -> None:
@@ -568,14 +569,14 @@ def test_dropping_a_schema_or_database_drops_its_contents() -> None:
         with pytest.raises(error):
             define.create_schema(catalog, MAIN_ID, name)
         with pytest.raises(error):
-            rename_schema(catalog, schema.id, name)
+            rename_object(catalog, schema.id, name)
     definition = TableDefinition("t", columns("a"), (KeyDefinition(("a",)),))
     catalog = define.create_table(catalog, schema.id, definition).catalog
     inside = catalog.tables(schema.id)[0]
-    assert rename_schema(catalog, schema.id, "r").find_table("main", "r", "t") == inside
+    assert rename_object(catalog, schema.id, "r").catalog.find_table("main", "r", "t") == inside
     with pytest.raises(errors.DependentObjects, match="schema s because other objects depend on it: table t"):
-        drop_schema(catalog, schema.id)
-    change = drop_schema(catalog, schema.id, cascade=True)
+        drop_objects(catalog, [schema.id], cascade=False)
+    change = drop_objects(catalog, [schema.id], cascade=True)
     assert change.work == tuple(map(DropRange, (inside.id, inside.indexes[0].id, inside.large_values_id)))
     assert change.catalog.schema(MAIN_ID, "s") is None and change.catalog.get(inside.id) is None
 
@@ -585,5 +586,5 @@ def test_dropping_a_schema_or_database_drops_its_contents() -> None:
     with pytest.raises(errors.DuplicateObject):
         define.create_database(catalog, "main")
     catalog = define.create_table(change.catalog, public.id, TableDefinition("t", columns("a"))).catalog
-    dropped = drop_database(catalog, change.created)
+    dropped = drop_objects(catalog, [change.created], cascade=True)
     assert len(dropped.work) == 2 and dropped.catalog.database("d") is None and dropped.catalog.get(public.id) is None

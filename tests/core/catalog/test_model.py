@@ -21,7 +21,8 @@ from phantomdb.core.catalog import definition as define
 from phantomdb.core.catalog.catalog import MAIN_ID, Catalog
 from phantomdb.core.catalog.constraints import ForeignKeyDefinition, IndexDefinition, KeyDefinition
 from phantomdb.core.catalog.definition import ColumnDefinition, TableDefinition
-from phantomdb.core.catalog.kinds.released import drop_relations, drop_schema, rename_relation
+from phantomdb.core.catalog.kinds.dropping import drop_objects
+from phantomdb.core.catalog.kinds.renaming import rename_object
 from phantomdb.core.catalog.objects import IndexColumn, Table
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache
@@ -132,7 +133,7 @@ def step_catalog(catalog: Catalog, step: tuple[Any, ...]) -> Catalog:
     if found is None:
         raise Refused
     if kind == "drop schema":
-        return drop_schema(catalog, found.id, flag).catalog
+        return drop_objects(catalog, [found.id], flag).catalog
     if kind == "create table":
         return define.create_table(
             catalog,
@@ -148,9 +149,9 @@ def step_catalog(catalog: Catalog, step: tuple[Any, ...]) -> Catalog:
         raise Refused
     column = table.columns[position % len(table.columns)]
     if kind == "drop table":
-        return drop_relations(catalog, [table.id], flag).catalog
+        return drop_objects(catalog, [table.id], flag).catalog
     if kind == "rename table":
-        return rename_relation(catalog, table.id, new)
+        return rename_object(catalog, table.id, new).catalog
     if kind == "add column":
         return alter.add_column(catalog, table.id, ColumnDefinition(new, INT), 5).catalog
     if kind == "drop column":

@@ -588,7 +588,7 @@ def test_a_large_load_notices_what_others_do(database: phantomdb.Database, chang
         assert database.sql("SELECT count(*) FROM n").scalar() == 0
     else:
         assert database.load("n", reader) == database.sql("SELECT count(*) FROM n WHERE a > 0").scalar() == 2
-        database.session().run(check_tables)
+        database.session().run_statement(check_tables)
 
 
 @pytest.mark.usefixtures("large")

@@ -21,7 +21,7 @@ import phantomdb
 from phantomdb.core.errors.statements import AmbiguousFile, BadFileFormat, CharacterNotInRepertoire, UndefinedColumn
 from phantomdb.core.files.column_names import names_of_columns
 from phantomdb.core.files.detection.source import Dialect, SourceFile, opened_source
-from phantomdb.core.files.importing import FileGuess
+from phantomdb.errors import FileGuess
 
 DAY = datetime.date(2024, 3, 5)
 

@@ -26,7 +26,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.files.export import write_named
 from phantomdb.core.files.files import FileFormat
-from phantomdb.core.files.importing import FileGuess
+from phantomdb.errors import FileGuess
 from tests.support.server.relays import Served
 
 FRAME = pa.table({"n": [2]})

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 import phantomdb
 from phantomdb.core._ext.rows.spilling.holding import set_free_bytes
 from phantomdb.core.errors.statements import OutOfQueryMemory
-from phantomdb.core.query.workspace import PARTS, SpillPartitions, Workspace
+from phantomdb.core.query.workspace import Workspace
 
 pytestmark = pytest.mark.slow
 
@@ -46,16 +46,6 @@ def test_an_external_sort_equals_pythons(items: list[tuple[int, bytes]], memory_
     with nothing_free():
         found = list(Workspace(memory_bytes).sort(items, lambda item: item[0], pack, unpack, limit))
     assert found == sorted(items, key=lambda item: item[0])[: limit or None]
-
-
-@given(st.lists(st.tuples(st.integers(0, 40), st.binary(max_size=90_000)), max_size=20))
-def test_spilled_rows_come_back_in_parts(rows: list[tuple[int, bytes]]) -> None:
-    spilled = SpillPartitions(Workspace(0))
-    with nothing_free():
-        for number, row in rows:
-            spilled.add(number, row)
-    parts = [[row for number, row in rows if number % PARTS == part] for part in range(PARTS)]
-    assert [list(part) for part in spilled.parts()] == [part for part in parts if part]
 
 
 @nothing_free()

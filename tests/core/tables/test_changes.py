@@ -30,7 +30,7 @@ from phantomdb.frontends.sql.frontend import SqlSession
 def sql() -> Iterator[SqlSession]:
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
         yield SqlSession(db.session())
-        db.session().run(check_tables, writes=False)
+        db.session().run_statement(check_tables, writes=False)
 
 
 def rows(sql: SqlSession, text: str, *parameters: Any) -> list[tuple[Any, ...]]:

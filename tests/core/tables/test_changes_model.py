@@ -290,4 +290,4 @@ def test_changes_leave_what_the_model_leaves(seed: int) -> None:
                     table.rows
                 ), (text, parameters)
         assert [number for (number,) in sql.execute("SELECT id FROM log ORDER BY id")] == sorted(model.log)
-        sql.session.run(check_tables, writes=False)
+        sql.session.run_statement(check_tables, writes=False)

@@ -60,7 +60,7 @@ def values_range(db: phantomdb.Database) -> tuple[bytes, bytes]:
 
 def verify(db: phantomdb.Database, count: int) -> None:
     assert stored_values(db).total() == count
-    db.session().run(check_tables)
+    db.session().run_statement(check_tables)
 
 
 @pytest.mark.parametrize(

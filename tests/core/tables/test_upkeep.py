@@ -236,9 +236,9 @@ def test_a_table_is_marked_for_upkeep_only_while_it_has_a_build_or_a_ttl(db: pha
     house.change(lambda catalog: constraints.drop_index(catalog, plain, "plain_at_idx"))
     assert marks(db) == []
     house.index(plain, 2, ttl_s=5.0)
-    from phantomdb.core.catalog.kinds.released import drop_relations
+    from phantomdb.core.catalog.kinds.dropping import drop_objects
 
-    house.change(lambda catalog: drop_relations(catalog, [plain], False))
+    house.change(lambda catalog: drop_objects(catalog, [plain], cascade=False))
     assert marks(db) == []
 
 

@@ -55,13 +55,13 @@ def test_a_new_index_covers_existing_rows(house: House, numbers: int) -> None:
 
 
 def test_dropping_removes_entries_and_rows(house: House, numbers: int) -> None:
-    from phantomdb.core.catalog.kinds.released import drop_relations
+    from phantomdb.core.catalog.kinds.dropping import drop_objects
 
     index = house.index(numbers, 2)
     house.change(lambda catalog: constraints.drop_index(catalog, numbers, "numbers_a_idx"))
     assert entries(house, index) == 0
     other = house.index(numbers, 3)
-    house.change(lambda catalog: drop_relations(catalog, [numbers], False))
+    house.change(lambda catalog: drop_objects(catalog, [numbers], cascade=False))
     assert entries(house, numbers) == entries(house, other) == 0
 
 

@@ -14,7 +14,7 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import DocumentError
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.projections import compile_projection
-from phantomdb.frontends.document.sorting import compile_sort
+from phantomdb.frontends.document.sorting import compile_sort_key
 from tests.support.documents.values import BSON_LEAVES, NAMES, documents
 
 DOCUMENT: dict[str, Any] = {
@@ -172,7 +172,7 @@ def test_sort_orders_as_mongodb_does(sort: Any, ids: list[int]) -> None:
         {"_id": 6},
     ]
     random.Random(1).shuffle(rows)
-    assert [row["_id"] for row in compile_sort(sort)(rows)] == ids
+    assert [row["_id"] for row in sorted(rows, key=compile_sort_key(sort))] == ids
 
 
 @pytest.mark.parametrize(
@@ -189,7 +189,7 @@ def test_sort_orders_as_mongodb_does(sort: Any, ids: list[int]) -> None:
 )
 def test_wrong_sorts_have_mongodbs_codes(sort: Any, number: int) -> None:
     with pytest.raises(DocumentError) as caught:
-        compile_sort(sort)
+        compile_sort_key(sort)
     assert caught.value.code == number
 
 
@@ -203,7 +203,7 @@ def test_wrong_sorts_have_mongodbs_codes(sort: Any, number: int) -> None:
 )
 @settings(max_examples=100, deadline=None)
 def test_sort_follows_the_order_of_values(rows: list[dict[str, Any]], way: int) -> None:
-    found = compile_sort({"a": way})(rows)
+    found = sorted(rows, key=compile_sort_key({"a": way}))
     keys = [values.order_key(row.get("a")) for row in found]
     assert keys == sorted(keys, reverse=way < 0)
     assert all(any(row is other for other in rows) for row in found)

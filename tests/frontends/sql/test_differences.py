@@ -27,11 +27,17 @@ PARTITIONED = """CREATE TABLE p (k int PRIMARY KEY) PARTITION BY RANGE (k);
     CREATE TABLE low PARTITION OF p FOR VALUES FROM (0) TO (10); CREATE TABLE high PARTITION OF p DEFAULT"""
 
 
-def test_an_upsert_warns_when_it_moves_a_row_to_another_partition(session):
+def test_an_upsert_cannot_move_a_row_to_another_partition(session):
     session.sql(f"{PARTITIONED}; INSERT INTO p VALUES (1)")
-    for key in range(1, 12):
-        session.sql("INSERT INTO p VALUES (?) ON CONFLICT (k) DO UPDATE SET k = p.k + 1", [key])
-        assert has_warned(session, "another partition") is (key == 9)
+    upsert = "INSERT INTO p VALUES (?) ON CONFLICT (k) DO UPDATE SET k = p.k + 1"
+    for key in range(1, 9):  # the later runs take the fast path
+        session.sql(upsert, [key])
+    with pytest.raises(FeatureNotSupported, match="invalid ON UPDATE specification"):
+        session.sql(upsert, [9])
+    with session.transaction() as transaction:
+        with pytest.raises(FeatureNotSupported), transaction.savepoint():
+            transaction.sql(upsert, [9])
+        assert transaction.sql("TABLE p").fetchall() == [(9,)]
 
 
 @pytest.mark.parametrize(("table", "data", "fired"), [("p", b"1\n", 2), ("p", b"", 2), ("low", b"1\n", 0)])
@@ -121,18 +127,45 @@ def test_copy_warns_of_a_quote_inside_a_cell(session, cell, is_odd):
 
 
 @pytest.mark.parametrize("mode", ["BEGIN READ ONLY", "SET default_transaction_read_only = on"])
-def test_a_lock_in_a_read_only_transaction_gives_a_warning(session, mode):
+@pytest.mark.parametrize("clause", ["UPDATE", "KEY SHARE"])
+def test_a_read_only_transaction_locks_only_temporary_rows(session, mode, clause):
+    session.sql(f"SELECT name FROM t WHERE id = 1 FOR {clause}; CREATE TEMPORARY TABLE own AS SELECT 7 AS n")
     session.sql(mode)
-    for _ in range(3):
-        session.sql("SELECT name FROM t WHERE id = 1 FOR UPDATE")
-        assert has_warned(session, "read-only")
+    assert session.sql(f"SELECT n FROM own FOR {clause}").scalar() == 7
+    assert state_of(session, f"SELECT name FROM t WHERE id = 1 FOR {clause}") == "25006"
 
 
-@pytest.mark.parametrize("text", ["SELEC", "SET nothing = 1", "FETCH nothing", "SELECT 1 / 0"])
-def test_an_error_fails_the_transaction_or_says_that_it_goes_on(session, text):
-    session.sql("BEGIN")
+@pytest.mark.parametrize("text", ["SELEC", "SET nothing = 1", "FETCH nothing", "ROLLBACK TO nothing", "SELECT 1 / 0"])
+def test_any_error_fails_a_transaction_of_begin(session, text):
+    session.sql("BEGIN; INSERT INTO t VALUES (2); SAVEPOINT s")
     state_of(session, text)
-    assert has_warned(session, "goes on") is not session.transaction_state.is_failed
+    assert state_of(session, "SELECT 1") == "25P02"
+    session.sql("ROLLBACK TO s")
+    assert session.sql("SELECT count(*) FROM t").scalar() == 2
+    state_of(session, text)
+    session.sql("COMMIT")
+    assert session.sql("SELECT count(*) FROM t").scalar() == 1
+
+
+@pytest.mark.parametrize("text", ["SELEC", "SET nothing = 1"])
+def test_an_error_that_a_routine_catches_leaves_the_transaction_open(session, text):
+    session.sql("BEGIN; INSERT INTO t VALUES (2)")
+    session.sql(f"DO $$ BEGIN EXECUTE '{text}'; EXCEPTION WHEN OTHERS THEN NULL; END $$; COMMIT")
+    assert session.sql("SELECT count(*) FROM t").scalar() == 2
+
+
+@pytest.mark.parametrize(
+    ("text", "state"),
+    [
+        ("FUNCTION f() RETURNS int LANGUAGE sql COST 0 AS 'SELECT 1'", "22023"),
+        ("FUNCTION f() RETURNS int LANGUAGE sql ROWS 5 AS 'SELECT 1'", "22023"),
+        ("PROCEDURE p() LANGUAGE sql COST 5 AS 'SELECT 1'", "42P13"),
+        ("PROCEDURE p(OUT a int DEFAULT 1) LANGUAGE sql AS 'SELECT 1'", "42P13"),
+        ("PROCEDURE p() BEGIN ATOMIC INSERT INTO later VALUES (1); END", "42P01"),
+    ],
+)
+def test_a_routine_that_postgresql_refuses_is_refused(session, text, state):
+    assert state_of(session, f"CREATE {text}") == state
 
 
 def test_a_cursor_that_has_lost_its_row_gives_a_warning(session):
@@ -154,15 +187,17 @@ def test_a_load_does_not_cut_a_name_at_nul(data):
 
 
 @pytest.mark.parametrize("body", ["NEW.k := NEW.k + 5", "SELECT NEW.k + 5 INTO NEW.k FROM t"])
-def test_a_trigger_that_chooses_another_partition_warns(session, body):
+def test_a_trigger_that_chooses_another_partition_is_refused(session, body):
     session.sql(f"""{PARTITIONED};
         CREATE FUNCTION later() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {body}; RETURN NEW; END $$;
         CREATE TRIGGER later BEFORE INSERT ON p FOR EACH ROW EXECUTE FUNCTION later()""")
-    for key in range(8):
+    for key in range(5):
         session.sql("INSERT INTO p VALUES (?)", [key])
-        assert has_warned(session, "another partition") is (key >= 5)
-    session.collection("p").insert_one({"k": 8})
-    assert session.sql("SELECT count(*) FROM high").scalar() == 4
+    with pytest.raises(FeatureNotSupported, match="moving row to another partition"):
+        session.sql("INSERT INTO p VALUES (?)", [5])
+    with pytest.raises(phantomdb.PhantomError, match="moving row to another partition"):
+        session.collection("p").insert_one({"k": 8})
+    assert session.sql("SELECT count(*), max(k) FROM p").fetchall() == [(5, 9)]
 
 
 @pytest.mark.parametrize(

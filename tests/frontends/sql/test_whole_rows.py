@@ -50,6 +50,6 @@ def test_whole_rows_give_postgresqls_values(db: Any, executor: str, text: str, e
 
 
 def test_a_row_may_be_selected_where_all_its_columns_are_grouped(db: Any) -> None:
-    """PostgreSQL refuses this; earlier releases ran it."""
+    """PostgreSQL refuses this."""
     text = f"SELECT to_jsonb(n) FROM {NUMBERS} LEFT JOIN t n {ON} GROUP BY a, n.b ORDER BY a"
     assert db.sql(text).fetchall() == [(FULL,), (None,)]

@@ -159,7 +159,7 @@ cdef class DirectRun(RunCounter):
         """Reads, or with `apply` changes. It gives up if the request is cancelled, or statement_timeout has passed."""
         cdef double deadline_s = 0, before_s = 0
         cdef void *watched = watch_request(<void *> session)
-        if (timeout_s := session._settings.statement_timeout_s) is not None and not session.call_stack.depth:
+        if (timeout_s := session.settings.statement_timeout_s) is not None and not session.call_stack.depth:
             deadline_s = monotonic_s() + <double> timeout_s
             before_s = give_up_at(deadline_s)
         try:
@@ -201,7 +201,7 @@ cdef class DirectRun(RunCounter):
 
     cdef object applied(self, SessionFields session, apply, parameters):
         cdef RowsFields rows = session.transaction_state.rows
-        settings = session._settings
+        settings = session.settings
         values = settings.values
         role = values.get("session_replication_role") if values else None
         if not session.identity.may_write or (role is not None and role == "replica"):
@@ -266,7 +266,7 @@ cdef class DirectRun(RunCounter):
 
 cdef inline bint must_wait_for(SessionFields session, frozenset used) except -1:
     """Whether a statement outside a transaction may have to wait for a lock on one of the relations."""
-    if session._settings.default_isolation == "serializable":
+    if session.settings.default_isolation == "serializable":
         return False
     cdef dict strong = session.transaction_state.store.term.locks.strong
     return strong and not strong.keys().isdisjoint(used)
@@ -370,7 +370,7 @@ cdef class ParameterOrder:
 cdef object run_prepared(prepared, SessionFields session, parameters):
     """Prepared.run(). It enters Python only if the direct run needs more than its parameters, or gives up."""
     cdef DirectRun direct = prepared.bare
-    if direct is None or session._settings.statement_timeout_s is not None:
+    if direct is None or session.settings.statement_timeout_s is not None:
         return prepared.run(session, parameters)
     result = direct.result(session, parameters)
     return prepared.run_in_session(session, parameters) if result is None else result
@@ -403,7 +403,7 @@ cdef class KnownTexts(TextRuns):
             self.notices.clear()
         if session.scope is not self._scope:
             self._fast, self._scope = self._plans.fast(session), session.scope
-        if session._settings.only_executor is None and (
+        if session.settings.only_executor is None and (
                 is_named or type(parameters) is tuple or type(parameters) is list):
             if not (len(<tuple> parameters) if type(parameters) is tuple else len(parameters)):
                 if (result := self.run_known(session, text, ())) is None:

@@ -65,12 +65,6 @@ class TransactionCore:
     """Where it has intents on other nodes; its end releases them."""
     def written_hash_slot(self) -> int:
         """A hash slot that it writes; -1 if it writes to the root, or to nothing."""
-    def claim(self, number: int) -> None:
-        """The earlier name of make_pessimistic()."""
-    def settle(self) -> int:
-        """The earlier name of validate_and_lock()."""
-    def written_tree(self) -> int:
-        """The earlier name of written_hash_slot()."""
     def range_deletes(self) -> list[tuple[bytes, bytes]]:
         """(start, stop) of its range deletes, as internal keys."""
     def begin_commit(self) -> tuple[int, int] | None:

@@ -457,18 +457,6 @@ cdef class TransactionCore:
         """A hash slot that it writes; -1 if it writes to the root, or to nothing."""
         return routing_of(self.engine).written_hash_slot(self) if self.engine.has_rules else -1
 
-    def claim(self, uint64_t number):
-        """The earlier name of make_pessimistic()."""
-        self.make_pessimistic(number)
-
-    def settle(self):
-        """The earlier name of validate_and_lock()."""
-        return self.validate_and_lock()
-
-    def written_tree(self):
-        """The earlier name of written_hash_slot()."""
-        return self.written_hash_slot()
-
     def range_deletes(self):
         """[(start, stop)] of its range deletes, as internal keys."""
         cdef const RangeTombstone *tombstones

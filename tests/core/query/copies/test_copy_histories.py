@@ -91,7 +91,11 @@ class History:
         sql = sql or self.random.choice(self.sessions)
         print(self.sessions.index(sql), text)
         for other in self.sessions if is_write else ():  # one thread cannot wait for its own locks
-            if other is not sql and other.session.in_transaction and other.session.run(takes_locks, writes=False):
+            if (
+                other is not sql
+                and other.session.in_transaction
+                and other.session.run_statement(takes_locks, writes=False)
+            ):
                 with contextlib.suppress(RetryableConflict):
                     other.execute("COMMIT")
         settings = sql.session.settings

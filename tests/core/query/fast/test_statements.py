@@ -360,7 +360,7 @@ def both() -> Iterator[Both]:
         def renewed() -> list[SqlSession]:
             for sql in sessions:
                 sql.session.rollback()
-                sql.session.run(cleared)
+                sql.session.run_statement(cleared)
                 sql._plans, sql._path = PlanCache(True), None
             return sessions
 
@@ -393,7 +393,7 @@ def stored(sql: SqlSession) -> list[list[tuple[bytes, bytes]]]:
             found.append(sorted((b"" if layout.has_hidden_key else key, record) for key, record in pairs))
         return found
 
-    return sql.session.run(work, writes=False)
+    return sql.session.run_statement(work, writes=False)
 
 
 def outcome_of(sql: SqlSession, text: str, parameters: tuple[Any, ...]) -> Any:

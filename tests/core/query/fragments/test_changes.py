@@ -66,7 +66,7 @@ def is_in_groups(twins: Twins, text: str, parameters: Sequence[object] = ()) -> 
 def require_same(twins: Twins) -> None:
     for text in ("SELECT tenant, id, n, kind, code, body, twice, seen IS NULL FROM page", "SELECT * FROM remark"):
         assert sorted(twins.sharded.sql(text).fetchall()) == sorted(twins.whole.sql(text).fetchall())
-    assert twins.sharded.session().run(check_tables) == twins.whole.session().run(check_tables)
+    assert twins.sharded.session().run_statement(check_tables) == twins.whole.session().run_statement(check_tables)
 
 
 def once_before(monkeypatch: pytest.MonkeyPatch, owner: object, name: str, call: Callable[[], object]) -> None:

@@ -70,7 +70,7 @@ def outcome(db: phantomdb.Database, text: str) -> object:
 
 def agrees(twins: Twins) -> bool:
     """Whether all indexes are public, and have the entries of their rows."""
-    found, expected = (db.session().run(check_tables) for db in (twins.sharded, twins.whole))
+    found, expected = (db.session().run_statement(check_tables) for db in (twins.sharded, twins.whole))
     return bool(found == expected)
 
 
@@ -250,7 +250,7 @@ def test_a_build_begins_anew_if_its_index_was_emptied(twins: Twins, monkeypatch:
 
     def interfere(number: int) -> None:
         if number == 1:
-            twins.sharded.session().run(empty)
+            twins.sharded.session().run_statement(empty)
             twins.sharded.sql("COMMENT ON TABLE page IS 'changed'")
 
     after_each_round(monkeypatch, interfere)

@@ -81,7 +81,7 @@ def assert_nothing_is_left(db: phantomdb.Database, groups: LocalGroups) -> None:
     for number in range(1, table_of(db, "other").id + 50):
         places = keys_by_place(groups, number).keys()
         assert ROOT not in places if groups.routing.rules.is_sharded(number) else places <= {ROOT}
-    assert db.session().run(check_tables)["rows"]
+    assert db.session().run_statement(check_tables)["rows"]
     assert len(found := stored(db)) == len(dict(found))
 
 

@@ -43,7 +43,7 @@ def assert_entries_lie_with_rows(db: phantomdb.Database, groups: LocalGroups) ->
     owners = db.store.engine.routing.router.owners()
     for group, keys in keys_by_place(groups, number).items():
         assert {owners[by_row.hash_slot_of(b"t" + id_prefix(number) + key)] for key in keys} == {group}
-    db.session().run(check_tables)
+    db.session().run_statement(check_tables)
 
 
 @pytest.mark.parametrize("front", ["tenant WITH =", "room WITH =, tenant WITH ="])

@@ -57,7 +57,7 @@ def fill(db: phantomdb.Database) -> None:
 
 
 def verify(db: phantomdb.Database) -> None:
-    db.session().run(check_tables)
+    db.session().run_statement(check_tables)
 
 
 def test_the_rows_of_a_tenant_lie_in_one_group(db: phantomdb.Database, groups: LocalGroups) -> None:

@@ -37,7 +37,7 @@ def change_and_verify(db: phantomdb.Database) -> None:
     db.sql("UPDATE person SET tenant = tenant + 1 WHERE id < 9; ANALYZE")
     found = db.sql("SELECT id FROM person WHERE kind = 1 AND email IS NULL ORDER BY id").fetchall()
     assert found == [(6,), (7,), (8,), (9,), (10,), (12,)]
-    db.session().run(check_tables)
+    db.session().run_statement(check_tables)
 
 
 @pytest.mark.parametrize("index", INDEXES)

@@ -100,7 +100,6 @@ def test_indexes_serve_the_order_and_patterns(shop: ProgramSession) -> None:
         ("LOCALE 'de_DE@euro'", 6, "Z", False),
         ("LOCALE_PROVIDER icu ICU_LOCALE 'de-DE' LOCALE 'C'", 6, "Z", False),
         ("LOCALE 'de_DE.utf8' LC_COLLATE 'C.UTF-8'", 6, "ä", False),
-        ("LOCALE 'German_Germany.1252'", 6, "ä", True),
         ("LOCALE 'de_DE.utf8' TEMPLATE main", 6, "ä", True),
         ("LOCALE 'de_DE.utf8'", 5, "ä", True),
     ],
@@ -114,6 +113,11 @@ def test_a_locale_is_obeyed_or_gives_a_warning(options: str, allowed_format: int
         assert bool(session.notices) is warns and (db.store.format == 6) is (last == "Z")
         session.sql("CREATE DATABASE two TEMPLATE one")
         assert db.session("two").sql("SELECT greatest('ä', 'Z')").scalar() == last
+
+
+def test_an_unknown_locale_is_refused() -> None:
+    with phantomdb.open(":memory:") as db, pytest.raises(phantomdb.errors.InvalidParameterValue, match="en_US"):
+        db.sql("CREATE DATABASE one LOCALE 'German_Germany.1252'")
 
 
 def test_the_stored_sample_keeps_its_locale(tmp_path: Path) -> None:

@@ -55,12 +55,6 @@ def test_a_body_depends_on_what_it_names(sql: SqlSession, drop: str) -> None:
     assert run(sql, f"{drop} CASCADE; SELECT count(*) FROM pg_proc WHERE proname = 'newest'") == [1]
 
 
-def test_a_body_that_does_not_bind_yet_is_accepted_with_a_warning(sql: SqlSession) -> None:
-    run(sql, "CREATE PROCEDURE fill() BEGIN ATOMIC INSERT INTO later VALUES (1); END")
-    assert "looked up at each call" in str(sql.notices)
-    assert run(sql, "CREATE TABLE later (a int); CALL fill(); TABLE later") == [1]
-
-
 @pytest.mark.parametrize(
     "script",
     [

@@ -17,7 +17,6 @@ import phantomdb
         ("real", "$1::text", "0.1", "0.1"),
         ("int, int", "$1", "1, 2", 1),
         ("int[], date", "$1[1] + 1 || ' ' || pg_typeof($2)::text", "'{4}', NULL", "5 date"),
-        ("citext", "$1 + 1", "'1'", 2),  # PostgreSQL refuses it, but earlier releases ran it
     ],
 )
 def test_a_parameter_has_its_declared_type(

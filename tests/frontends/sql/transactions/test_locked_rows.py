@@ -4,16 +4,12 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterator
-from typing import Any
 
 import pytest
 
 import phantomdb
 from phantomdb.core.errors.statements import FeatureNotSupported, StatementCancelled
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
 from phantomdb.core.storage.transactions import Isolation
-from phantomdb.core.values import BYTES, INT
 from phantomdb.frontends.sql.frontend import SqlSession
 
 SETUP = """
@@ -199,25 +195,3 @@ def test_a_join_of_kept_rows_can_be_cancelled(db: phantomdb.Database) -> None:
         session.execute(
             "WITH j AS (SELECT id FROM job FOR UPDATE) SELECT count(*) FROM " + ", ".join(f"j j{n}" for n in range(16))
         )
-
-
-def test_the_plans_of_earlier_releases_still_lock_and_change(db: phantomdb.Database) -> None:
-    session, builder = begun(db), Builder()
-    table = next(item for item in session.session.catalog.objects.values() if getattr(item, "name", "") == "job")
-
-    def scan() -> tuple[plan.Scan, Any, Any]:
-        number, key = builder.column(INT), builder.column(BYTES)
-        columns = plan.ScanColumn(number, table.columns[0].id), plan.ScanColumn(key, plan.ROW_KEY)
-        return plan.Scan(table.id, columns), number, key
-
-    rows, number, key = scan()
-    first = plan.Limit(plan.Sort(rows, (plan.SortKey(number),)), plan.Literal(INT, 1))
-    query = plan.Query(first, ("id",), (number,), plan.RowLocks((plan.RowLock(table.id, key),), plan.LockWait.SKIP))
-    other = begun(db)
-    assert other.session.execute(query).fetchall() == [(1,)]
-    rows, number, key = scan()
-    delete = plan.Delete(table.id, plan.Filter(rows, builder.compare("=", number, plan.Parameter(INT, 0))), key)
-    assert session.session.execute(plan.Steps((plan.Step(query, query.columns, parameter=0),), delete)).row_count == 1
-    session.execute("COMMIT")
-    other.execute("COMMIT")
-    assert db.sql("SELECT min(id), count(*) FILTER (WHERE id = 2) FROM job").fetchall() == [(1, 0)]

@@ -2,8 +2,7 @@
 
     from phantomdb.plugin import Builder, plan
 
-Errors come from `phantomdb.errors`. docs/reference/plugin.md describes each name. This is a package, not a module,
-because earlier releases had modules below it (old_names.py).
+Errors come from `phantomdb.errors`. docs/reference/plugin.md describes each name.
 """
 
 from phantomdb.core._ext.rows.index_search import EntryReader
