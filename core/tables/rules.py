@@ -451,8 +451,8 @@ class TableRules(RowRules):
 
     def changed_meanwhile(self) -> Exception:
         return TriggeredDataChange(
-            "the row to be changed was already modified by an operation triggered by the current command; use a "
-            "trigger AFTER the change to pass changes on to other rows",
+            "the row to be changed was already modified by an operation triggered by the current command; change "
+            "other rows in a trigger AFTER the change, or call the function in a statement of its own",
             table=self.table.name,
         )
 

@@ -393,6 +393,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         )
 
     def _run(self, statement: parse.Statement, parameters: Parameters, key: FastKey | None) -> Result:
+        is_bound = False  # then the session fails the transaction, but not for parameters that no driver could send
         try:
             kind = statement.kind
             if statement.word in DEFINITIONS or statement.is_select_into:
@@ -414,6 +415,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
                         self.session.report_conflict()
                     return result
 
+                is_bound = True
                 return self.bound(statement, parameters, work)
             if key is not None and statement.word in CONTROL_TAGS and statement.text.strip().upper() == statement.word:
                 self._fast.put(key[0], Control(statement.word, statement.text))
@@ -422,7 +424,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return utility.run(self, statement, parameters)
         except QueryError as error:
             statement.placed(error)
-            self._fail_transaction()
+            if not is_bound:
+                self._fail_transaction()
             raise
         except RecursionError:
             raise StatementTooComplex from None

@@ -67,22 +67,24 @@ def test_a_policy_admits_no_row_by_one_of_its_own_statement(db: phantomdb.Databa
     db.sql("BEGIN; INSERT INTO folder VALUES (2, 1); INSERT INTO folder VALUES (4, 1), (3, 2); COMMIT; RESET ROLE")
 
 
-def test_the_function_may_lock_rows_as_in_earlier_releases(db: phantomdb.Database) -> None:
+def test_the_function_may_lock_rows(db: phantomdb.Database) -> None:
     db.sql("""INSERT INTO wide VALUES (1, 7); CREATE FUNCTION locked(integer) RETURNS integer LANGUAGE sql STABLE
         AS 'SELECT n FROM wide WHERE id = $1 FOR UPDATE'""")
     assert db.sql("SELECT locked(negated(1)), locked(1)").fetchall() == [(7, 7)]
-    session = db.session()
-    session.sql("BEGIN READ ONLY")
-    assert session.sql("SELECT locked(1), n FROM wide WHERE id = 1 FOR UPDATE").fetchall() == [(-7, -7)]
-    session.close()
 
 
-def test_an_update_warns_of_a_row_that_its_condition_has_changed(db: phantomdb.Database) -> None:
-    with db.session() as session:
-        session.sql("INSERT INTO wide VALUES (1, 7)")
-        session.sql("UPDATE wide SET filler = 'done' WHERE negated(id) > 0")
-        assert ["may undo that change" in notice for notice in session.notices] == [True]
-        assert session.sql("TABLE wide").fetchall() == [(1, -7, "done")]
+@pytest.mark.parametrize(
+    "change",
+    [
+        "UPDATE wide SET filler = 'done' WHERE negated(id) > 0",
+        "MERGE INTO wide USING (SELECT negated(1) AS n) s ON id = 1 AND s.n <> 0 WHEN MATCHED THEN UPDATE SET filler = 'done'",
+    ],
+)
+def test_an_update_of_a_row_that_its_query_has_changed_is_refused(db: phantomdb.Database, change: str) -> None:
+    db.sql("INSERT INTO wide VALUES (1, 7)")
+    with pytest.raises(phantomdb.errors.TriggeredDataChange):
+        db.sql(change)
+    assert db.sql("SELECT n FROM wide").scalar() == 7
 
 
 def test_a_scan_between_writes_uses_an_index_over_a_function(db: phantomdb.Database) -> None:
