@@ -10,6 +10,7 @@ ids.
     g | id         a database's grants on types and languages                               (storage.py)
     x | id         EXECUTE on this function was revoked from PUBLIC                         (storage.py)
     m | id         what the names in an object's definitions mean                           (storage.py)
+    e | name       a user of this name was dropped or renamed, or has lost LOGIN             (storage.py)
     k | id | name  a consumer of changes in this database                        (core/storage/consumers.py)
     d | token      the version that an open transaction has made; deleted before its commit    (storage.py)
 
@@ -34,6 +35,7 @@ SHOWN_FIELDS: Final = b"f"
 USAGES: Final = b"g"
 REVOKED: Final = b"x"
 MEANINGS: Final = b"m"
+DROPPED_USERS: Final = b"e"
 DRAFTS: Final = b"d"
 CONSUMERS: Final = b"k"
 

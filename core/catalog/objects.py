@@ -76,12 +76,17 @@ class RoleDefinition(PublicStruct, frozen=True):
     valid_until: datetime.datetime | None = None  # of the password
     creates_databases: bool = False  # CREATEDB
     settings: tuple[RoleSetting, ...] = ()
-    had_password: bool = False  # it was removed, which must not make the role's clients the admin
+    had_password: bool = False  # it was removed
     comment: str = ""
     creates_roles: bool = False  # CREATEROLE
     admin_of: tuple[str, ...] = ()  # those of `member_of` that it has WITH ADMIN OPTION
     creator: int = 0  # the id of the role that has created it, and so administers it without being a member
     connection_limit: int = -1  # -1: none
+
+    @property
+    def is_user(self) -> bool:
+        """Whether clients may know its name as one to log in with."""
+        return self.can_log_in or self.had_password or bool(self.password)
 
 
 class Grant(PublicStruct, frozen=True):

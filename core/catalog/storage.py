@@ -285,9 +285,9 @@ def _mark_upkeep(keys: TransactionKeySpace, number: int, old: CatalogObject | No
 def _mark_dropped_user(keys: TransactionKeySpace, old: CatalogObject | None, item: CatalogObject | None) -> None:
     """Leaves a tombstone for a name that no longer logs in. Without one, a server could not tell that user's clients
     from those of the admin, who may give any name as long as there are no users."""
-    if isinstance(old, RoleDefinition) and old.is_user:
-        if not (isinstance(item, RoleDefinition) and item.is_user and item.name == old.name):
-            keys.put(DROPPED_USERS + old.name.encode(), b"")
+    before, now = (one.name if isinstance(one, RoleDefinition) and one.is_user else "" for one in (old, item))
+    if before and before != now:
+        keys.put(DROPPED_USERS + before.encode(), b"")
 
 
 def save_statistics(keys: TransactionKeySpace | KeySpace, statistics: TableStatistics) -> None:

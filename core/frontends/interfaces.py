@@ -70,7 +70,8 @@ class Host(Protocol):
     def needs_key(self) -> bool: ...
 
     def password_scram(self, user: str) -> Scram | None:
-        """The login of a role with a password, whether or not the server needs keys. None: `user` names none."""
+        """The login of a role with a password, whether or not the server needs keys. None: `user` names none;
+        log_in() then refuses a name that would pass for the admin's by mistake."""
 
     def scram(self, user: str) -> Scram | None:
         """Begins a SCRAM login with a key. None if the client may have a key that is older than SCRAM here, and must

@@ -1,7 +1,7 @@
 """The beginning of a connection: the startup message, the key, and requests to cancel another connection's statement.
 
 startup --> the user is a role with a password: SASL with that password -----> session
-        '-> no keys on this server --------------------------------------------^
+        '-> no keys on this server: its own user, by a name of the admin ------^
         '-> SASL: challenge, proof (SCRAM-SHA-256) ----------------------------^
         '-> the key as a password, for keys that are older than SCRAM here ----^
 """
@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, SyntaxFailure
 from phantomdb.core.query.notices import warning
-from phantomdb.core.roles import BUILT_IN
 from phantomdb.frontends.postgres.backend import Backend
 from phantomdb.frontends.postgres.messages import INT32, UINT32, Fields, ProtocolViolation, message, terminated
 
@@ -131,10 +130,6 @@ class Login:
         if options.pop("replication", "off").lower() not in ("off", "false", "no", "0"):
             raise FeatureNotSupported("PostgreSQL's replication; phantomdb backup copies a database")
         session.reports_conflicts_early = True
-        if key is None and user not in BUILT_IN and session.catalog.role(user) is not None:
-            session.notices.append(
-                warning(f'role "{user}" has no password and the server has no keys, so this session is the admin\'s')
-            )
         if database == _TEMPLATE and session.catalog.database(_TEMPLATE) is None:
             session.notices.append(
                 warning(f'"{_TEMPLATE}" means "{_MAIN}" here, and new databases are no copies of it')

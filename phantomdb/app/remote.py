@@ -64,7 +64,7 @@ class RemoteService(Service):
             self._reader.sql("SET default_transaction_read_only = on")
             stand_in = stack.enter_context(Database(":memory:"))
             app.install(stand_in.queries)
-            has_key = bool(remote._pool.target.key)  # then nobody gets the key's rights just by being on this machine
+            has_key = bool(remote._pool.target.key)  # then even this process's user must send one to get its rights
             super().__init__(stand_in, Admission.of_folder(stand_in.path, options, requires_key=has_key))
             self._opened = stack.pop_all()
 

@@ -1,6 +1,6 @@
-"""The callers of HTTP requests: keys and tokens in headers, and who counts as a local user where there are none.
+"""The callers of HTTP requests: keys and tokens in headers, and who counts as the server's own user without keys.
 
-A browser on the server's machine runs any web page's code, so its headers are checked. A page of another origin is not
+That user's browser runs any web page's code, so its headers are checked. A page of another origin is not
 the local user (`Origin` or `Sec-Fetch-Site` reveal it), nor is a page whose domain resolves to our address (DNS
 rebinding; `Host` reveals it). A request that a page may send without a CORS preflight cannot have a JSON body, which
 operations.py requires.
@@ -29,7 +29,8 @@ from starlette.datastructures import Headers
 from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.roles import Role, role_named
 from phantomdb.protocol.errors import Unauthorized
-from phantomdb.server.admission.authentication import LOCAL, NO_KEYS_LEFT, Caller
+from phantomdb.server.admission.authentication import LOCAL, NO_KEYS, NO_KEYS_LEFT, Caller
+from phantomdb.server.admission.local import can_identify_users, is_own_user, refusal_of_stranger
 from phantomdb.server.failures import Forbidden
 from phantomdb.server.users.exposure import Exposure
 from phantomdb.server.users.user import anonymous, is_users_role
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
 
 ADDRESS: ContextVar[str] = ContextVar("address", default="")  # of the client, in its request's task
 TRACE_PARENT: ContextVar[str] = ContextVar("trace_parent", default="")
+STRANGER = "phantomdb-stranger"  # a header: the relaying node is the server's user, and its client is not
 _NO_KEY = "this server requires a key: Authorization: Bearer KEY"
 _NO_TOKEN = "this server requires a token or a key: Authorization: Bearer TOKEN"
 _OTHER_ORIGIN = "the cookies of a request from another origin do not count, unless --allow-origin names it"
@@ -84,13 +86,11 @@ def is_cross_site(headers: Mapping[str, str], allowed: Collection[str] = ()) -> 
     return origin is not None and origin.partition("://")[2] != headers.get("host")
 
 
-def local_caller(
-    client: str | None, headers: Mapping[str, str], allowed: Collection[str] = ()
-) -> Caller | PhantomError:
-    """The local user, or the error that says why the request is not accepted as local. `client` is its address. What
-    a proxy says of its client can only count against a request."""
-    forwarded = filter(None, map(str.strip, headers.get("x-forwarded-for", "").split(",")))
-    if client is None or not is_loopback(client) or not all(map(is_loopback, forwarded)):
+def local_caller(scope: Scope, headers: Mapping[str, str], allowed: Collection[str] = ()) -> Caller | PhantomError:
+    """The server's own user, or the error that says why the request is not accepted as that user's. What a proxy says
+    of its client can only count against a request."""
+    client = scope.get("client")
+    if not client or not is_loopback(client[0]) or ("x-forwarded-for" in headers and not _is_forwarded_locally(scope)):
         return Forbidden(
             "without keys only this machine may use the database", hint="phantomdb keys add DIR NAME makes one"
         )
@@ -98,7 +98,30 @@ def local_caller(
         return Forbidden("without keys the server answers to localhost and 127.0.0.1 only")
     if is_cross_site(headers, allowed):
         return Forbidden("a page of another origin may not use a database without keys")
+    if STRANGER in headers or not _is_of_own_user(scope):
+        return (Forbidden if can_identify_users() else Unauthorized)(refusal_of_stranger())
     return LOCAL
+
+
+def _is_forwarded_locally(scope: Scope) -> bool:
+    """All values count, since a web server may have taken the client's address and port from any of them."""
+    values = b",".join([value for name, value in scope["headers"] if name == b"x-forwarded-for"]).decode("latin-1")
+    return all(map(is_loopback, filter(None, map(str.strip, values.split(",")))))
+
+
+def _is_of_own_user(scope: Scope) -> bool:
+    if (connection := scope.get("state", {}).get("connection")) is not None:  # ours asks the system only once
+        return bool(connection.is_own_user)
+    if not (server := scope.get("server")):
+        return False
+    return _is_within_process(scope, *server) or is_own_user(scope["client"], server)
+
+
+def _is_within_process(scope: Scope, host: str, port: int | None) -> bool:
+    """Whether a test calls the application without a socket. Its transport then names the server as its URL does, which
+    no socket would, or has the extension of Starlette's TestClient."""
+    is_of_url = host == "localhost" or (port is None and is_loopback(host))
+    return is_of_url or "http.response.debug" in scope.get("extensions", ())
 
 
 def tokens_of(options: ServerOptions) -> Tokens | None:
@@ -147,12 +170,10 @@ class Callers:
         self.knows, self.require = self._keys.knows, self._keys.require
         self._tokens, self._anonymous_role = tokens_of(admission.options), admission.options.anonymous_role
 
-    async def of(
-        self, client: str | None, headers: Mapping[str, str], scope: Scope | None = None
-    ) -> Caller | PhantomError:
-        """The caller of a request, or the error to raise if the route needs a caller. `scope` is for the login hook."""
-        caller = await self._sender(client, headers)
-        if self._login is not None and scope is not None:
+    async def of(self, client: str | None, headers: Mapping[str, str], scope: Scope) -> Caller | PhantomError:
+        """The caller of a request, or the error to raise if the route needs a caller."""
+        caller = await self._sender(client, headers, scope)
+        if self._login is not None:
             caller = await self._or_by_login(caller, client, headers, scope)
         return caller if isinstance(caller, PhantomError) else run_as(caller, headers)
 
@@ -166,7 +187,7 @@ class Callers:
             return caller if is_anonymous else Unauthorized(_OTHER_ORIGIN)
         return await self._login.caller(scope, client or "") or caller
 
-    async def _sender(self, client: str | None, headers: Mapping[str, str]) -> Caller | PhantomError:
+    async def _sender(self, client: str | None, headers: Mapping[str, str], scope: Scope) -> Caller | PhantomError:
         kind, _, key = headers.get("authorization", "").partition(" ")
         try:
             if kind.lower() == "bearer" and key.strip():
@@ -179,9 +200,11 @@ class Callers:
                 return Unauthorized(_NO_TOKEN)
             if self._login is not None:
                 return Unauthorized(_NO_LOGIN)
-            if self._keys.requires_key or kind.lower() == "bearer":
+            if self._keys.requires_key:
                 return Unauthorized(NO_KEYS_LEFT if self._keys.has_no_keys_left else _NO_KEY)
-            return local_caller(client, headers, self._admission.options.allow_origin)
+            if kind:
+                return Unauthorized(NO_KEYS)
+            return local_caller(scope, headers, self._admission.options.allow_origin)
         except PhantomError as error:
             return error
 

@@ -13,12 +13,14 @@ from __future__ import annotations
 import asyncio
 import time
 from contextvars import ContextVar
+from functools import cached_property
 from typing import TYPE_CHECKING, cast
 
 import uvicorn
 from starlette.responses import PlainTextResponse
 
 from phantomdb.server.admission.authentication import Caller
+from phantomdb.server.admission.local import is_own_user
 from phantomdb.server.request_heads import RequestHeads
 
 if TYPE_CHECKING:
@@ -141,6 +143,12 @@ class TimedHttpProtocol(asyncio.Protocol):
     def begin_request(self, scope: Scope) -> None:
         self._state = scope.setdefault("state", {})
         scope["state"]["has_arrived"] = not self._heads.is_in_body  # then reading its body needs no timer
+        scope["state"]["connection"] = self
+
+    @cached_property
+    def is_own_user(self) -> bool:
+        client, server = map(self.transport.get_extra_info, ("peername", "sockname"))
+        return bool(client and server) and is_own_user(client, server)
 
     def end_request(self) -> None:
         self._ended_count += 1

@@ -21,7 +21,7 @@ import re
 import secrets
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -29,11 +29,13 @@ import msgspec
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument, StorageError
 from phantomdb.core.roles import AnyRole
+from phantomdb.core.storage.file_names import API_KEYS
+from phantomdb.core.storage.permissions import private_file
 from phantomdb.core.support import system
 from phantomdb.protocol._ext.file_state import FileState
 from phantomdb.server.scram import verifier_of
 
-FILE_NAME = "keys.json"
+FILE_NAME = API_KEYS
 _NAME = re.compile(r"[\w.@-]{1,63}", re.ASCII)
 _KEY = re.compile(r"phantom_([0-9a-f]{8})_([\w-]{43})", re.ASCII)
 FILE_TIME_STEP_NS = 10_000_000  # no common file system keeps coarser times
@@ -139,11 +141,7 @@ def _write(folder: int, file: Path, data: bytes, changed_ns: int) -> None:
     """Replace the file atomically."""
     fresh = file.with_name(f"{FILE_NAME}.tmp")
     fresh.unlink(missing_ok=True)
-    with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as target:
-        if os.geteuid() == 0:  # by sudo: the server's user must still read it
-            owner = os.fstat(folder)
-            with suppress(OSError):  # some file systems have no owners
-                os.fchown(target.fileno(), owner.st_uid, owner.st_gid)
+    with private_file(fresh) as target:
         target.write(data)
         target.flush()
         system.sync(target.fileno())
@@ -161,7 +159,7 @@ class KeyRing:
     methods raise CorruptionError or StorageError. `has_existed`: another process of the server has seen the file."""
 
     def __init__(self, file: Path, *, has_existed: bool = False) -> None:
-        self._file = file
+        self._file, self.folder = file, file.parent
         self._state: tuple[int, ...] | None = None  # of the file when it was read
         self._reported: tuple[int, ...] | None = None  # the state at the last call of have_changed()
         self._has_existed, self._was_read = has_existed, False

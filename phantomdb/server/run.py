@@ -18,6 +18,7 @@ from phantomdb.core.options import Options
 from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.server import keys, logs
 from phantomdb.server.admission.admission import Admission
+from phantomdb.server.admission.local import can_identify_users
 from phantomdb.server.apps import load_app
 from phantomdb.server.callers import is_loopback, tokens_of
 from phantomdb.server.certificates import renewing, tls_context
@@ -122,7 +123,7 @@ def serve(
         )
         require_keys(host, keys_file)
         secret = b""
-        if node_listener is not None or flight is not None:
+        if node_listener is not None or flight is not None or not can_identify_users():
             from phantomdb.server.node import gate
 
             secret = gate.secret_of(keys_file.with_name(gate.SECRET_FILE))
@@ -196,7 +197,7 @@ def serve(
                 database_host.stop_with(server.stop, moves)
                 if started is not None:  # only now that nothing is left to load
                     for url in urls.values():
-                        started(url)
+                        started(_with_secret(url, admission.keys.local_secret))
                     started = None
                 try:
                     server.run([] if supervisor else [life.enter_context(listener.dup())])
@@ -215,6 +216,13 @@ def require_usable(options: ServerOptions) -> None:
         from phantomdb.server.graphql.stored import watched_operations
 
         watched_operations(Path(options.graphql_operations))
+
+
+def _with_secret(url: str, secret: str | None) -> str:
+    """The URL for the server's user. A browser keeps the fragment to itself, so the console's secret is in no log."""
+    if secret is None:
+        return url
+    return f"{url}/#key={secret}" if url.startswith("http") else url.replace("://", f"://{secret}@")
 
 
 def _bracketed(host: str) -> str:

@@ -100,7 +100,7 @@ def test_a_client_sends_nothing_to_another_machine_that_is_not_encrypted(monkeyp
 def test_without_any_key_other_machines_stay_out(served: Served) -> None:
     with served.connect(served.near) as db:
         db.sql("SELECT 1")
-    with pytest.raises(Unauthorized, match="a key is needed"):
+    with pytest.raises(Unauthorized, match="only serves its own user"):
         served.connect(served.far, "", served.public)
 
 
@@ -144,7 +144,7 @@ def test_libzmq_completes_the_encrypted_handshake(served: Served) -> None:
         dealer.setsockopt(zmq.HEARTBEAT_IVL, 20)
         dealer.setsockopt(zmq.HEARTBEAT_TIMEOUT, 10_000)  # not those 20 ms: the machine may be busy
         dealer.connect(f"tcp://{served.far[0]}:{served.far[1]}")
-        dealer.send(msgpack.packb([1, "hello", {"version": 1, "key": key}]))
+        dealer.send(msgpack.packb([1, "hello", {"version": 3, "key": key}]))
         assert msgpack.unpackb(dealer.recv())[1] == "done"
         time.sleep(0.1)  # PING and PONG
         for size in (1, 300, 100_000):
@@ -225,9 +225,9 @@ def is_ended(line: socket.socket) -> bool:
 
 def test_a_large_message_is_refused_before_hello_and_accepted_after_it(served: Served) -> None:
     line = Link(served.near)
-    line.send([0, "hello", {"version": 1, "key": "x" * STRANGER_BYTES_MAX}])
+    line.send([0, "hello", {"version": 3, "key": "x" * STRANGER_BYTES_MAX}])
     assert line.answer(0)[2]["code"] == "limit_exceeded"
-    line.send([1, "hello", {"version": 1}])
+    line.send([1, "hello", {"version": 3}])
     assert line.answer(1)[1] == "done"
     line.send([2, "sql", "SELECT length(?)", ["x" * STRANGER_BYTES_MAX]])
     assert line.answer(2)[4] == [(STRANGER_BYTES_MAX,)]
@@ -272,7 +272,7 @@ def test_calls_before_hello_are_unauthorized(served: Served) -> None:
 def test_a_second_hello_on_a_connection_is_refused(served: Served) -> None:
     line = Link(served.near)
     for number, status in ((1, "done"), (2, "error")):
-        line.send([number, "hello", {"version": 1, "session": bytes(15) + bytes((number,))}])
+        line.send([number, "hello", {"version": 3, "session": bytes(15) + bytes((number,))}])
         assert line.answer(number)[1] == status
     assert len(served.server.sessions._holders) == 1
     line.close()
@@ -317,7 +317,7 @@ def test_unsent_answers_stay_bounded_while_a_client_does_not_read(served: Served
     """It sends many calls at once; their answers are large."""
     count, size = 300, 1 << 20
     line = Link(served.near)
-    line.send([0, "hello", {"version": 1}])
+    line.send([0, "hello", {"version": 3}])
     assert line.answer(0)[1] == "done"
     (peer,) = served.server._peers.values()
     for number in range(1, count + 1):
@@ -338,7 +338,7 @@ def test_a_client_that_does_not_read_gets_no_fast_answers(served: Served, is_sea
     with served.connect(served.near) as db:
         db.kv.put(b"key", bytes(size))
     line = Link(served.near, served.public) if is_sealed else Link(served.near)
-    line.send([0, "hello", {"version": 1}])
+    line.send([0, "hello", {"version": 3}])
     assert line.answer(0)[1] == "done"
     *_, peer = served.server._peers.values()
     assert isinstance(peer, Peer)
@@ -400,7 +400,7 @@ def test_a_disconnect_releases_locks_even_if_cleanup_fails(served: Served, monke
 
 def test_cached_texts_downloads_and_cancellations_of_a_connection_are_bounded(served: Served) -> None:
     line = Link(served.near)
-    line.send([0, "hello", {"version": 1}])
+    line.send([0, "hello", {"version": 3}])
     assert line.answer(0)[1] == "done"
     for length, is_kept in ((10, True), (1 << 15, False)):
         line.send([1, "sql", f"SELECT '{'x' * length}'"])
@@ -433,7 +433,7 @@ def test_a_client_that_sends_too_much_at_once_waits(served: Served) -> None:
     with served.connect(served.near) as db:
         db.sql("SELECT pg_advisory_lock(1)")
         line = Link(served.near)
-        line.send([0, "hello", {"version": 1}])
+        line.send([0, "hello", {"version": 3}])
         assert line.answer(0)[1] == "done"
         line.clear_timeout()
         *_, peer = served.server._peers.values()

@@ -125,8 +125,11 @@ def test_only_a_named_proxy_is_believed(
 
 
 def test_without_keys_a_proxys_client_is_no_local_user() -> None:
-    for forwarded, is_local in (("127.0.0.1", True), ("203.0.113.9", False), ("203.0.113.9, 127.0.0.1", False)):
-        caller = local_caller("127.0.0.1", {"host": "localhost", "x-forwarded-for": forwarded})
+    for forwarded in ("127.0.0.1", "203.0.113.9", "203.0.113.9, 127.0.0.1", "127.0.0.1;127.0.0.1:5000"):
+        is_local = forwarded == "127.0.0.1"
+        headers = [(b"x-forwarded-for", address.encode()) for address in forwarded.split(";")]
+        scope = {"client": ("127.0.0.1", 123), "server": ("localhost", None), "headers": headers}
+        caller = local_caller(scope, {"host": "localhost", "x-forwarded-for": forwarded.partition(";")[0]})
         assert caller == LOCAL if is_local else isinstance(caller, Forbidden)
 
 

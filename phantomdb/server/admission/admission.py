@@ -41,7 +41,8 @@ class Admission:
     @classmethod
     def of_folder(cls, folder: str | Path, options: ServerOptions, *, requires_key: bool = False) -> Admission:
         """With the keys of the database in `folder`, unless the options name another. With `requires_key` it admits
-        nobody while their file is missing."""
+        nobody while their file is missing; nor does it if the database has keys of its own, as a restored one may."""
+        requires_key = requires_key or Path(folder, FILE_NAME).exists()
         return cls(options, KeyRing(Path(options.keys_folder or folder, FILE_NAME), has_existed=requires_key))
 
     @property

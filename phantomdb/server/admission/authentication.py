@@ -1,10 +1,11 @@
 """Who calls, and with which role.
 
-With keys (keys.py), a caller must present one. A server that has never had keys trusts the users of its machine.
+With keys (keys.py), a caller must present one. A server that has never had keys trusts its own user (local.py).
 """
 
 from __future__ import annotations
 
+import hmac
 import logging
 import threading
 from collections import Counter, defaultdict
@@ -15,6 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.roles import AnyRole, Role, role_named
 from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.server.admission import local
 
 if TYPE_CHECKING:
     from phantomdb.server.keys import Key, KeyRing
@@ -24,14 +26,15 @@ if TYPE_CHECKING:
 CHECKS_MAX = 100  # different secrets for one key's id that wait for their check
 NO_KEYS_LEFT = (
     "all keys of this server have been removed: add one by phantomdb keys add, or delete keys.json and "
-    "restart the server to admit this machine without a key"
+    "restart the server to admit its own user without a key"
 )
+NO_KEYS = "this server has no keys, so it cannot check one: send none, or add one by phantomdb keys add"
 log = logging.getLogger("phantomdb.server")
 
 
 class Caller(NamedTuple):
-    """`name` is what current_user returns and the log shows. `key` is None for a local user, and for the `user` of an
-    application, who has come by a token or anonymously. `claims`: of an admin who runs as another role.
+    """`name` is what current_user returns and the log shows. `key` is None for the server's user, and for the `user`
+    of an application, who has come by a token or anonymously. `claims`: of an admin who runs as another role.
     `has_password`: it has proved that of its role, and has no key."""
 
     name: str
@@ -78,12 +81,18 @@ class Authenticator:
         with self._mutex:
             return self._keys is not None and self._keys.are_required and self._keys.is_empty
 
-    def local_or_by_key(self, text: str, *, is_remote: bool) -> Caller:
-        """The caller of a connection. A server without keys ignores `text`. May block; raises as by_key()."""
-        if self.requires_key:
+    @property
+    def local_secret(self) -> str | None:
+        """What stands in for a key while there are none, on a system that cannot identify the server's user."""
+        return None if self._keys is None or self.requires_key else local.secret_in(self._keys.folder)
+
+    def local_or_by_key(self, text: str, *, is_own_user: bool) -> Caller:
+        """The caller of a connection. A key is never ignored: its holder expects a role that may be less than the
+        admin's. May block; raises as by_key()."""
+        if text or self.requires_key:
             return self.by_key(text)
-        if is_remote:
-            raise Unauthorized("this server only serves programs on its own machine" if self._keys is None else None)
+        if not is_own_user:
+            raise Unauthorized(local.refusal_of_stranger())
         return LOCAL
 
     def at_once(self, text: str) -> Caller | None:
@@ -121,7 +130,7 @@ class Authenticator:
     def offers_scram(self, user: str) -> bool:
         """Whether whoever gives this name can log in by SCRAM: it names a key with a verifier, or all keys have one."""
         keys = self.all()
-        return all(key.scram for key in [key for key in keys if key.name == user] or keys)
+        return self.requires_key and all(key.scram for key in [key for key in keys if key.name == user] or keys)
 
     def by_proof(self, exchange: Exchange) -> Caller:
         """Raises Unauthorized."""
@@ -151,7 +160,13 @@ class Authenticator:
                     return _caller(key)
                 if (key := self._keys.candidate(text)) is not None:
                     return key
-        raise Unauthorized(NO_KEYS_LEFT) if self.has_no_keys_left else _refusal(text)
+        if self.requires_key:
+            raise Unauthorized(NO_KEYS_LEFT) if self.has_no_keys_left else _refusal(text)
+        if (secret := self.local_secret) is None:
+            raise Unauthorized(NO_KEYS)
+        if not hmac.compare_digest(text.encode(errors="replace"), secret.encode()):
+            raise Unauthorized(local.refusal_of_stranger())
+        return LOCAL
 
     def _checked(self, text: str, key: Key) -> Caller:
         assert self._keys is not None

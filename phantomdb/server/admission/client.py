@@ -58,6 +58,7 @@ class Origin(NamedTuple):
     address: str | None = None  # None: by the folder's socket
     is_trusted: bool = False  # the operating system has identified the folder's owner, who needs no key
     is_remote: bool = False  # from another machine
+    is_own_user: bool = False  # a program of the server's user, who needs no key as long as the server has none
     password: str | None = None  # by the private port: whoever gives this is trusted, and keys do not count
 
 
@@ -100,14 +101,14 @@ class Client:
                 raise Unauthorized("the password is wrong; phantomdb.url() gives the present one")
             self.origin = self.origin._replace(is_trusted=True)
             return LOCAL
-        return self._admission.keys.local_or_by_key(key or "", is_remote=self.origin.is_remote)
+        return self._admission.keys.local_or_by_key(key or "", is_own_user=self.origin.is_own_user)
 
-    def log_in(self, key: str | Exchange | None, *, is_key_meant: bool = False) -> Caller:
-        """Raises Unauthorized, and Overloaded if there are too many connections. A server without keys ignores the key,
-        unless `is_key_meant`. A request that began before the login waits for its turn here."""
+    def log_in(self, key: str | Exchange | None) -> Caller:
+        """Raises Unauthorized, and Overloaded if there are too many connections. A request that began before the login
+        waits for its turn here."""
         try:
             if key is None or isinstance(key, str):
-                caller = self._admission.keys.by_key(key or "") if is_key_meant else self.identify(key)
+                caller = self.identify(key)
             elif key.role is not None:
                 caller = self._admission.keys.by_password(key, is_remote=self.origin.is_remote)
             else:
@@ -142,7 +143,7 @@ class Client:
         """Whether it can do nothing yet but log in with a key."""
         if self.caller is not None or self.origin.is_trusted:
             return False
-        return self.origin.password is not None or not self._admission.keys.knows(LOCAL)
+        return self.origin.password is not None or not (self.origin.is_own_user and self._admission.keys.knows(LOCAL))
 
     # ---------------------------------------------------------------- requests
 

@@ -34,6 +34,8 @@ from starlette.requests import ClientDisconnect
 
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.server import failures
+from phantomdb.server.admission.authentication import Caller
+from phantomdb.server.callers import STRANGER
 from phantomdb.server.cluster.succession import Subscribers, Succession, term_of
 from phantomdb.server.cluster.upstream import Upstreams
 from phantomdb.server.delivery import LOST, Delivery
@@ -45,12 +47,13 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
     from phantomdb.server.cluster.view import Host, MemberView
 
-OWN = frozenset(("/", "/graphiql", "/openapi.json", "/health", "/ready", "/metrics", "/backup"))
+OWN = frozenset(("/", "/graphiql", "/openapi.json", "/health", "/ready", "/metrics", "/backup", "/caller"))
 READABLE = ("/sql", "/pages", "/collections", "/catalog")
 STATEMENTS = ("/sql", "/graphql", "/collections")
 PAGE = re.compile(r"/pages/(\d{1,9})\.")  # a token begins with the number of its node
 PASSED_ON = b"phantomdb-passed-on"  # the header of a forwarded request
 TO_ROWS = b"rows"  # its value on the way to the leader of a group
+STATUS = "/cluster"
 TRANSFER = "/cluster/transfer"  # it ends the term itself, and leaves no trace in it
 IDEMPOTENT = re.compile(r"/transactions(/[^/]+/(commit|rollback))?")  # of the requests by POST; a commit has a receipt
 SEARCH_S = 2.5  # how long a request tries to reach a leader that is known
@@ -153,6 +156,8 @@ class Relay:
             and b"phantom-transaction" not in headers
         ):
             await self._answer_in_any_term(member, scope, receive, send)
+        elif scope["path"] == STATUS and not member.leader and passed_on is None:  # it tells what this node sees
+            await self._app(scope, receive, send)
         elif term.leads and passed_on in (None, _mark(member.consensus_term)):
             await self._answer_here(member, term, scope, receive, send)
         else:
@@ -281,6 +286,9 @@ class Relay:
         """Notes in `attempt` how far it came."""
         target = scope["raw_path"] + (b"?" + query if (query := scope["query_string"]) else b"")
         headers = [*_passed(scope["headers"]), (PASSED_ON, attempt.mark or _mark(attempt.term))]
+        caller = scope["state"]["caller"]
+        if not isinstance(caller, Caller) or caller.key or caller.user:  # the other node may not have the keys yet
+            headers.append((STRANGER.encode(), b"1"))
         try:
             upstream = await self._upstreams.take(attempt.url)
         except OSError:

@@ -19,6 +19,7 @@ from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol import flight_sql
 from phantomdb.protocol.errors import ConnectionLost, Unauthorized
 from phantomdb.server.admission.client import Client, Kind, Origin
+from phantomdb.server.admission.local import is_own_user
 from phantomdb.server.admission.quotas import Capacity, Quota
 from phantomdb.server.callers import is_loopback
 from phantomdb.server.flight.leases import LOOK_S, Leases
@@ -97,21 +98,24 @@ class Service:
 
 
 class Call:
-    """One call of a client. `peer` is gRPC's name for the other end, such as ipv4:127.0.0.1:5000. Raises Unauthorized,
-    Overloaded and ConnectionLost."""
+    """One call of a client. `peer` is gRPC's name for the other end, such as ipv4:127.0.0.1:5000, and `server` the
+    address that it has called. Raises Unauthorized, Overloaded and ConnectionLost."""
 
-    def __init__(self, service: Service, headers: Mapping[str, str], peer: str) -> None:
+    def __init__(self, service: Service, headers: Mapping[str, str], peer: str, server: tuple[str, int]) -> None:
         self.service, self._headers, self.key = service, headers, key_of(headers)
         self.database = headers.get(flight_sql.DATABASE, "main")
         self.is_adbc = "ADBC" in headers.get("user-agent", "")
         self.cancellation = Cancellation()
         self.term: Term | None = None  # in which it runs, on a node of a cluster
-        address = peer.partition(":")[2].rpartition(":")[0].replace("%5B", "").replace("%5D", "").strip("[]")
+        host, _, port = peer.partition(":")[2].rpartition(":")
+        address = host.replace("%5B", "").replace("%5D", "").strip("[]")
+        is_local = is_loopback(address)
+        is_own = is_local and not self.key and is_own_user((address, int(port)), server)
         self.client = Client(
             service.admission,
             service.limits,
             PROTOCOL,
-            Origin(address, is_remote=not is_loopback(address)),
+            Origin(address, is_remote=not is_local, is_own_user=is_own),
             self.cancellation.cancel,
             is_one_request=True,
         )
@@ -120,7 +124,7 @@ class Call:
             self.caller = self.client.log_in(self.key)
         except BaseException as error:
             self.close()
-            if isinstance(error, Unauthorized) and not self.key:
+            if isinstance(error, Unauthorized) and not self.key and service.admission.keys.requires_key:
                 raise Unauthorized(
                     "a key is needed, as the password or a bearer token; phantomdb keys add makes one"
                 ) from None

@@ -116,6 +116,7 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
         super().__init__(
             f"{scheme}://{_bracketed(address)}:{port}", _Handshake(), pairs, middleware={"headers": _HeaderReader()}
         )
+        self._address = address, self.port
         self.url = f"{scheme}://{_bracketed(host)}:{self.port}"
 
     @contextmanager
@@ -142,7 +143,7 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
     def _open(self, context: Context, size: int) -> Call:
         if not self._is_serving.wait(OPENING_S) or self._service is None:
             raise ConnectionLost("the server's database is not open")
-        call = Call(self._service, context.get_middleware("headers").values, context.peer())
+        call = Call(self._service, context.get_middleware("headers").values, context.peer(), self._address)
         try:
             call.require_size(size)
         except BaseException:

@@ -24,6 +24,7 @@ from phantomdb.core.support.bounded import Bounded
 from phantomdb.server.flight.leases import NAME_BYTES
 
 CONNECTIONS_REMEMBERED = 100_000
+_NO_KEY = "none"  # in the token of a client that has sent none
 _TRANSACTION = ";transaction="
 _CONNECTION = ";connection="
 
@@ -32,7 +33,7 @@ def key_of(headers: Mapping[str, str]) -> str:
     """A bearer token, or the password of a login."""
     scheme, _, value = headers.get("authorization", "").partition(_TRANSACTION)[0].partition(" ")
     if scheme.lower() != "basic":
-        return value.strip()
+        return "" if value.strip() == _NO_KEY else value.strip()
     try:
         return base64.b64decode(f"{value}==").decode().partition(":")[2]  # Go leaves the padding out
     except ValueError:
@@ -58,7 +59,7 @@ class Token(Struct, frozen=True):
 
     @property
     def header(self) -> str:
-        key = self.key if self.key and self.key.isascii() and self.key.isprintable() else "none"  # no keys: any will do
+        key = self.key if self.key and self.key.isascii() and self.key.isprintable() else _NO_KEY
         if not self.connection:
             return f"Bearer {key}"
         return f"Bearer {key}{_TRANSACTION}{self.transaction.hex()}{_CONNECTION}{self.connection.hex()}"

@@ -19,7 +19,9 @@ from phantomdb.core.storage.locks import advisory
 from phantomdb.core.storage.term import LOST
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.errors import Unauthorized
+from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind
+from phantomdb.server.admission.local import require_admins_name
 from phantomdb.server.cluster.request_term import Effects, needs
 from phantomdb.server.scram import Exchange
 
@@ -62,6 +64,7 @@ class NodeHost:
         self.file_bytes_max = server.admission.options.file_bytes_max
         self._keys, self._is_replica = server.admission.keys, server.database.store.replica is not None
         self._generation = -1  # of the keys when the caller was last known
+        self._user: str | None = None  # the name that the client has given, if its protocol has one
         self._session: Session | None = None
         self._running: Cancellation | None = None
         # A cancellation also counts before and between the runs of one request, as in a batch or after a brief wait.
@@ -80,15 +83,16 @@ class NodeHost:
 
     @property
     def needs_key(self) -> bool:
-        return self._client.needs_key
+        """False also for a stranger whom no key can help, and who is better told so than asked for one."""
+        takes_keys = self._client.origin.password is not None or self._keys.requires_key or self._keys.local_secret
+        return self._client.needs_key and bool(takes_keys)
 
     def password_scram(self, user: str) -> Exchange | None:
+        self._user = user
         if self._client.origin.password is not None:  # the private port has one password for all
             return None
         self._require_node()  # a follower must know of the newest password
         role = self._server.database.queries.tables.catalogs.as_of(0).role(user)
-        if role is not None and role.had_password and not self.needs_key:  # or its clients would become the admin
-            raise Unauthorized(f'password authentication failed for user "{user}": its password has been removed')
         return Exchange(role, self._binding) if role is not None and role.password else None
 
     def scram(self, user: str) -> Exchange | None:
@@ -99,13 +103,15 @@ class NodeHost:
         assert key is None or isinstance(key, str | Exchange)
         caller = self._client.log_in(key)
         self._require_node()
+        if caller == LOCAL and self._user is not None:
+            require_admins_name(self._user, self._server.database.queries.tables.catalogs)
         for name in databases:
             session = self._server.database.session(name, user=caller.name, role=caller.role)
             catalog = session.permanent_catalog()
             if (database := catalog.database(name)) is not None:
                 if isinstance(key, Exchange) and key.role is not None and catalog.role(key.role.name) != key.role:
                     raise Unauthorized(f'role "{key.role.name}" has changed during the login; connect again')
-                if isinstance(caller.role, str) and database.grants is not None:
+                if database.grants is not None:
                     session.identity.rights.require("connect", database)
                 self.begin_session(session)
                 self._require_room(catalog.role(caller.role) if isinstance(caller.role, str) else None, database)

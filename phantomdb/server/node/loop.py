@@ -31,6 +31,7 @@ from phantomdb.protocol.frames import is_greeting
 from phantomdb.protocol.sockets import ATTACH_GREETING, ask_whether_alive, peer_user
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.admission.client import Origin
+from phantomdb.server.admission.local import is_own_user
 from phantomdb.server.interpreter import switch_interval
 from phantomdb.server.node import gate
 from phantomdb.server.node.hosted_peer import HostedPeer
@@ -406,7 +407,9 @@ def _origin(connection: socket.socket, address: tuple[str, int] | str) -> Origin
     another user has come by a Unix socket."""
     if connection.family != socket.AF_UNIX:
         ask_whether_alive(connection)
-        return Origin(address[0], is_remote=gate.is_remote(connection))
+        if gate.is_remote(connection):
+            return Origin(address[0], is_remote=True)
+        return Origin(address[0], is_own_user=is_own_user(address, connection.getsockname()))
     if peer_user(connection) != _user():
         raise PermissionError
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SENT_BYTES)

@@ -80,7 +80,7 @@ class PluginConversation:
             self.interrupt()
 
     def _log_in(self, key: str | None) -> Session:
-        name, role, *_ = self._client.log_in(key, is_key_meant=key is not None)
+        name, role, *_ = self._client.log_in(key)
         session = self._server.database.session(user=name, role=role)
         session.backend.connect(self._client.protocol, self._client.origin.address)
         session.within, session.advisory_holder.on_loss = self._running, self.interrupt

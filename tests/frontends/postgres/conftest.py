@@ -51,7 +51,7 @@ def connect(port: int) -> Iterator[Callable[..., psycopg.Connection[Any]]]:
                         "host": "127.0.0.1",
                         "port": port,
                         "dbname": "main",
-                        "user": "tester",
+                        "user": "phantomdb",
                         "autocommit": True,
                         **more,
                     }

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import pwd
 import subprocess
 import sys
 from collections.abc import Callable
@@ -19,6 +21,7 @@ from tests.support.sql.owned import EVERYTHING
 from tests.support.waiting import until
 
 Connect = Callable[..., psycopg.Connection[Any]]
+OWN_NAME = pwd.getpwuid(os.geteuid()).pw_name
 TUTORIAL = """
     CREATE USER app WITH PASSWORD 'secret' CREATEDB; CREATE DATABASE shop OWNER app;
     ALTER ROLE app SET client_encoding TO 'utf8'; ALTER ROLE app SET default_transaction_isolation TO 'read committed';
@@ -148,19 +151,44 @@ def test_a_removed_password_does_not_make_its_clients_the_admin(
     db.sql("CREATE USER app PASSWORD 'old'")
     connect(user="app", password="old").execute(f"ALTER USER app PASSWORD {nothing}".encode())
     db.sql("ALTER USER app CREATEDB")
-    assert "its password has been removed" in user_of(port, user="app", password="old")
+    assert "needs a password" in user_of(port, user="app", password="old")
     db.sql("ALTER USER app PASSWORD 'new'")
     assert user_of(port, user="app", password="new") == "app"
 
 
-def test_a_role_without_a_password_is_told_that_it_is_the_admin(
-    db: phantomdb.Database, port: int, programs: Path
-) -> None:
-    db.sql("CREATE USER app")
-    for user in ("app", "anybody"):
-        command = [programs / "psql", f"postgresql://{user}@127.0.0.1:{port}/main", "-c", "SELECT 1"]
-        warnings = subprocess.run(command, check=True, capture_output=True, text=True).stderr
-        assert ("this session is the admin's" in warnings) is (user == "app")
+def test_any_name_is_the_admins_until_there_is_a_user(db: phantomdb.Database, port: int) -> None:
+    db.sql("CREATE ROLE team")
+    assert user_of(port, user="App", password="secret") == "local"
+    db.sql("CREATE USER app PASSWORD 'secret'")
+    assert 'role "App" does not exist; the admin logs in as "phantomdb"' in user_of(port, user="App", password="secret")
+    for name in ("phantomdb", "admin", "postgres", "local", OWN_NAME):
+        assert user_of(port, user=name) == "local"
+
+
+@pytest.mark.parametrize("name", ["team", "app", "reader", "writer"])
+def test_a_role_without_a_password_cannot_log_in(db: phantomdb.Database, port: int, name: str) -> None:
+    db.sql("CREATE ROLE team; CREATE USER app")
+    assert f'role "{name}" needs a password' in user_of(port, user=name, password="secret")
+
+
+@pytest.mark.parametrize("name", ["app", "postgres", OWN_NAME])
+@pytest.mark.parametrize("ending", ["DROP USER {}", "ALTER USER {} RENAME TO other; DROP USER other"])
+def test_a_dropped_user_does_not_become_the_admin(db: phantomdb.Database, name: str, ending: str) -> None:
+    db.sql(f"""CREATE USER "{name}" PASSWORD 'secret'""")
+    db.sql(ending.format(f'"{name}"'))
+    with db.copy() as copy, served(copy) as port:
+        for user in (name, "mistyped"):
+            assert f'role "{user}" does not exist' in user_of(port, user=user, password="secret")
+        copy.sql(f"""CREATE USER "{name}" PASSWORD 'secret'""")
+        assert user_of(port, user=name, password="secret") == name
+
+
+def test_the_password_of_url_does_not_make_a_role_the_admin(db: phantomdb.Database) -> None:
+    db.sql("CREATE USER app PASSWORD 'secret'")
+    psycopg.connect(url := phantomdb.url(db)).close()
+    for name in ("app", "App"):
+        with pytest.raises(psycopg.OperationalError, match="the admin logs in as"):
+            psycopg.connect(url, user=name)
 
 
 def test_the_settings_of_a_database_are_its_own(db: phantomdb.Database, connect: Connect) -> None:

@@ -34,7 +34,9 @@ def served(database: Database, **arguments: Any) -> Iterator[int]:
 def user_of(port: int, **more: Any) -> str:
     """current_user of a new connection, or the message of its refusal."""
     try:
-        with psycopg.connect(**{"host": "127.0.0.1", "port": port, "dbname": "main", "user": "any", **more}) as client:
+        with psycopg.connect(
+            **{"host": "127.0.0.1", "port": port, "dbname": "main", "user": "phantomdb", **more}
+        ) as client:
             return str(client.execute("SELECT current_user").fetchall()[0][0])
     except psycopg.OperationalError as error:
         return str(error)
@@ -49,7 +51,7 @@ def texts(*all_of: str) -> bytes:
 
 
 def startup(version: int = VERSION, **options: str) -> bytes:
-    pairs = {"user": "tester", "database": "main", **options}
+    pairs = {"user": "phantomdb", "database": "main", **options}
     return message(b"", struct.pack(">I", version) + texts(*[text for pair in pairs.items() for text in pair], ""))
 
 

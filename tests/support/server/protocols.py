@@ -61,9 +61,9 @@ def code_of(request: Callable[..., object], *arguments: Any) -> str:
 class Server:
     """`keys` are by the name of their role."""
 
-    def __init__(self, stack: ExitStack, folder: Path, options: ServerOptions) -> None:
+    def __init__(self, stack: ExitStack, folder: Path, options: ServerOptions, has_keys: bool) -> None:
         self.folder, self._stack = folder, stack
-        self.keys = {str(role): keys.add(folder, str(role), role) for role in Role}
+        self.keys = {str(role): keys.add(folder, str(role), role) if has_keys else "" for role in Role}
         self.db = stack.enter_context(phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none"))
         self.db.sql(SETUP)
         self.admission = Admission.of_folder(folder, options)
@@ -112,9 +112,9 @@ class Server:
 
 
 @contextmanager
-def all_protocols(folder: Path, **options: Any) -> Iterator[Server]:
+def all_protocols(folder: Path, has_keys: bool = True, **options: Any) -> Iterator[Server]:
     with ExitStack() as stack:
-        yield Server(stack, folder, ServerOptions(**options))
+        yield Server(stack, folder, ServerOptions(**options), has_keys)
 
 
 class Client:
@@ -207,7 +207,7 @@ class WebSocket(Client):
                 f"ws://127.0.0.1:{self._server.http[1]}/graphql", subprotocols=[Subprotocol("graphql-transport-ws")]
             )
         )
-        self._ask({"type": "connection_init", "payload": {"Authorization": f"Bearer {self._key}"}})
+        self._ask({"type": "connection_init", "payload": {"Authorization": f"Bearer {self._key}"} if self._key else {}})
 
     def _run(self, text: str) -> None:
         answer = self._ask({"type": "subscribe", "id": "1", "payload": {"query": text}})
@@ -253,7 +253,7 @@ class Node(_OnSocket):
 
     def log_in(self) -> None:
         self.exchange(frames.greeting() + frames.ready(b"DEALER"), lambda file: file.read(64) and self._frame(file))
-        self.about = self.call("hello", {"version": 1, "key": self._key})[0]
+        self.about = self.call("hello", {"version": 3, "key": self._key})[0]
 
     @staticmethod
     def _frame(file: Any) -> bytes:
@@ -337,8 +337,8 @@ class Postgres(_OnSocket):
         return answer
 
     def log_in(self) -> None:
-        if self.ask(startup(), "R").body[3] == 0:  # the server has no keys
-            self.ask(b"")
+        if (method := self.ask(startup(), "R").body[3]) in (0, 3):  # the server has no keys, but perhaps a secret
+            self.ask(message(b"p", self._key.encode() + b"\0") if method else b"")
             return
         first = b"n=,r=nonce"
         challenge = self.ask(
