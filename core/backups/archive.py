@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from phantomdb.core.backups.places import Place
 
 UNNAMED: Final = "version-1"  # stands for the history of files that name none, unless an owner lists their series
+NO_API_KEYS: Final = b"[]\n"  # a keys.json that admits nobody
 HISTORY_ID = re.compile(r"[0-9a-f]{16}", re.ASCII)
 
 
@@ -64,7 +65,10 @@ class Archive:
             found = Owner(UNNAMED, series) if label is None else Owner(label.history, label.database)
             known = self.histories.get(found.history, found)
             database = known.database or found.database
-            self.histories[found.history] = replace(known, database=database, series=(*known.series, series))
+            api_keys = known.api_keys or (NO_API_KEYS if label is not None and label.has_api_keys else None)
+            self.histories[found.history] = replace(
+                known, database=database, series=(*known.series, series), api_keys=api_keys
+            )
 
     def _label(self, files: Iterator[File]) -> Label | None:
         for file in files:
@@ -108,6 +112,12 @@ class Archive:
         owners = owners or written[-1:]
         database = self.histories[owners[-1]].database
         return [history for history in owners if self.histories[history].database == database]
+
+    def api_keys(self, history: str) -> bytes | None:
+        """The newest API keys of that history's database, whichever point in time is restored."""
+        database = self.histories[history].database
+        line = [self.histories[one] for one in (history, *self.owners) if self.histories[one].database == database]
+        return next((owner.api_keys for owner in reversed(line) if owner.api_keys is not None), None)
 
     def _doubt(self) -> str:
         """Why the owner is not known."""

@@ -40,6 +40,7 @@ class Label(msgspec.Struct):
     history: str
     predecessor: str | None  # the name of the file that this one follows
     options: StoredOptions
+    has_api_keys: bool = False  # so that a restore stays closed even if the claim, which has them, is lost
 
 
 class Part(NamedTuple):
@@ -68,6 +69,7 @@ class Owner(msgspec.Struct, frozen=True):
     database: str = ""  # empty until a history that was assigned the place has written there
     series: tuple[str, ...] = ()
     reached: int = 0  # it has uploaded at least up to this timestamp
+    api_keys: bytes | None = None  # the newest content of keys.json: a key that was removed must not come back
 
 
 class File(NamedTuple):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import os
 import re
-import stat
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -14,7 +13,7 @@ from typing import Protocol, TypeVar
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from phantomdb.core.errors import DiskFull, FileMissing, InvalidArgument, StorageError
-from phantomdb.core.storage.permissions import forbidden_bits
+from phantomdb.core.storage.permissions import FOLDER_MODE, private_file
 from phantomdb.core.support import system
 
 T = TypeVar("T")
@@ -52,14 +51,14 @@ class GivenPlaces(dict[str, Place]):
     """The places that a server has been given for one database, by name."""
 
 
-def place_at(text: str, original: str | None = None) -> Place:
+def place_at(text: str) -> Place:
     """Returns the folder or bucket that the text names, without touching disk or network. Raises InvalidArgument if the
-    text names neither. `original`: see Folder."""
+    text names neither."""
     if text.lower().startswith("s3://"):
         return Bucket(text)
     if "://" in text or not text:
         raise InvalidArgument(f"backups lie in a folder, or at {EXAMPLE}")
-    return Folder(text, original)
+    return Folder(text)
 
 
 @contextmanager
@@ -76,13 +75,12 @@ def _trying(what: str, place: Place) -> Iterator[None]:
 
 
 class Folder:
-    """Its new files are as private as the database in the folder `original`, whatever mode this folder has. One who
-    writes no rows names none: the server has to read the claim that another user has made for it."""
+    """Its new files are for their owner alone, whatever mode the folder has."""
 
     is_atomic = True
 
-    def __init__(self, path: str, original: str | None = None) -> None:
-        self._path, self._original = Path(path).absolute(), original
+    def __init__(self, path: str) -> None:
+        self._path = Path(path).absolute()
         self.name = str(self._path)
 
     def sizes(self) -> dict[str, int]:
@@ -102,24 +100,17 @@ class Folder:
         unfinished = self._path / f"{name}.tmp"
         with _trying("write to", self):
             if not self._path.exists():
-                self._path.mkdir(0o700)  # without parents: a disk may not be mounted
+                self._path.mkdir(FOLDER_MODE)  # without parents: a disk may not be mounted
                 _sync(self._path.parent)
             try:
-                unfinished.unlink(missing_ok=True)  # one that a crash has left would keep its mode
-                unfinished.touch(self._file_mode())
-                unfinished.write_bytes(data)
+                unfinished.unlink(missing_ok=True)  # a crash may have left one
+                with private_file(unfinished) as file:
+                    file.write(data)
                 _sync(unfinished)
                 unfinished.replace(self._path / name)
             finally:  # on a full disk it would take the last room
                 unfinished.unlink(missing_ok=True)
             _sync(self._path)
-
-    def _file_mode(self) -> int:
-        if self._original is None:
-            return 0o666
-        folder = self._path.stat()
-        group = folder.st_gid if folder.st_mode & stat.S_ISGID else os.getegid()
-        return 0o666 & ~forbidden_bits(self._original, group)
 
     def remove(self, name: str) -> None:
         with _trying("remove from", self):

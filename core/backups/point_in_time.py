@@ -11,7 +11,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.errors import InvalidArgument, SnapshotTooOld
 from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options
-from phantomdb.core.storage.building import building, new_store
+from phantomdb.core.storage.building import building, new_store, write_api_keys
 from phantomdb.core.storage.history import begin_history, database_of
 from phantomdb.core.storage.limits import FORMAT_REPLICATED
 from phantomdb.core.storage.timestamps import moment_of, timestamp_of
@@ -47,7 +47,7 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
         )
     store = source.store
     options = Options(partitions=store.options.partitions, file_system=store.options.file_system)
-    with building(store.file_system, target, store):
+    with building(store.file_system, target):
         try:
             with (
                 everything_at(store, moment) as kinds,
@@ -63,4 +63,5 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
                 f"the oldest moment that is kept there is {oldest:%Y-%m-%d %H:%M:%S} UTC; a larger "
                 "retention_s, when the database is opened, keeps more"
             ) from None
+        write_api_keys(store.file_system, target, store.api_keys())
         begin_history(store.file_system, target, database_of(store))

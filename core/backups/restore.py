@@ -18,7 +18,7 @@ from phantomdb.core.backups.contents import Contents, shown
 from phantomdb.core.backups.files import Changes, File, Head, Label, Part, Write, read
 from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NewerFormat, SnapshotTooOld
 from phantomdb.core.options import Options, StoredValue
-from phantomdb.core.storage.building import building, discard, new_store
+from phantomdb.core.storage.building import building, discard, new_store, write_api_keys
 from phantomdb.core.storage.history import History, begin_history
 from phantomdb.core.storage.limits import FORMAT_VERSION
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
@@ -105,6 +105,7 @@ def restore(
                     source = _source(archive, [attempt.history], attempt.moment, unusable)
                     attempt = _Restore(archive, *source, attempt.moment, progress)
             else:
+                write_api_keys(files, target, archive.api_keys(attempt.history))
                 database = archive.histories[attempt.history].database
                 return Restored(attempt.moment, attempt.history, begin_history(files, target, database))
 

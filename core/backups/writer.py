@@ -76,6 +76,7 @@ class Writer:
         archive = Archive(place)
         self._sizes, self._earlier_claims = archive.sizes, archive.claims
         self._claim: File | None = None
+        self._was_claim_lost = False  # since the last check()
         self.history, self._owners = admit(store, archive)
         self._lost_until = self._owners[-1].reached  # the place once had this timestamp
         self.base: File | None = None  # the newest of its series
@@ -150,7 +151,13 @@ class Writer:
         try:
             read_label(self._place, self._claim)
         except (FileMissing, CorruptionError):
+            self._was_claim_lost = True
             self._list()
+
+    def needs_check(self) -> bool:
+        """Whether the claim has disappeared since the last check(), as when the place was moved. It takes one read."""
+        self._patiently(self._require_claim)
+        return self._was_claim_lost
 
     def _list(self, *, renews_claim: bool = False) -> None:
         """Lists the place anew. A claim that was lost is written again."""
@@ -187,7 +194,9 @@ class Writer:
 
     def _label(self, predecessor: File | None) -> Label:
         follows = None if predecessor is None else predecessor.name
-        return Label(self.history.database, self.history.id, follows, self._store.stored)
+        return Label(
+            self.history.database, self.history.id, follows, self._store.stored, self._owners[-1].api_keys is not None
+        )
 
     def _write(self, file: File, label: Label, content: object) -> File:
         file, data = encoded(file, label, content)
@@ -223,9 +232,15 @@ class Writer:
                     raise
 
     def add_changes(self) -> None:
-        """Uploads all that was committed before the call."""
+        """Uploads all that was committed before the call, and the API keys if they have changed."""
         with snapshot_of(self._store) as now:
             self._add_changes(now.timestamp)
+        self._add_api_keys()
+
+    def _add_api_keys(self) -> None:
+        if (api_keys := self._store.api_keys()) not in (None, self._owners[-1].api_keys):
+            self._owners[-1] = replace(self._owners[-1], api_keys=api_keys)
+            self._patiently(lambda: self._list(renews_claim=True))
 
     def _add_changes(self, until: int) -> None:
         commits: list[Commit] = []
@@ -255,6 +270,7 @@ class Writer:
     def add_base(self, between: Callable[[], object] = lambda: None, ask: AskGroups | None = None) -> None:
         """Uploads a base. `between` is called after each part. It may add changes, so that a long base does not hold
         them up. `ask` has the nodes of the groups write their parts."""
+        self._add_api_keys()
         store, taken = self._store, clock_ts()
         with snapshot_of(store) as now:
             self._add_changes(now.timestamp)
@@ -317,6 +333,7 @@ class Writer:
     def check(self) -> str | None:
         """Lists the archive anew. If a restore would not give all that was added, it returns why, and needs a base."""
         self._list()
+        self._was_claim_lost = False
         contents, base = self._own_contents(), self.base
         if base is None or (base in contents.whole_bases and contents.reach(base) >= self._position):
             return None

@@ -12,9 +12,9 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.disk.files import PosixFileSystem
+from phantomdb.core._ext.storage.disk.files import CREATE, PosixFileSystem
 from phantomdb.core.errors import FileAlreadyExists, StorageError
-from phantomdb.core.storage.file_names import CURRENT, UNFINISHED, is_ours
+from phantomdb.core.storage.file_names import API_KEYS, CURRENT, UNFINISHED, is_ours
 from phantomdb.core.storage.permissions import restrict
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.store_files import as_file_system
@@ -28,18 +28,18 @@ OF_NEW_VOLUME = "lost+found"  # a disk that has just been formatted with ext4 ha
 
 
 @contextmanager
-def building(files: FileSystem, target: str, original: LocalStore | None = None) -> Iterator[None]:
+def building(files: FileSystem, target: str) -> Iterator[None]:
     """The block writes and syncs the files of a database in `target`; if the block fails, they are removed. Raises
     FileAlreadyExists unless the folder is new, empty or unfinished, and DatabaseLocked if another builder is there.
 
-    The folder becomes as private as that of `original`; without one it is for its owner alone."""
+    The folder is for its owner alone."""
     marker = os.path.join(target, UNFINISHED)
     names = files.list_dir(target) if files.exists(target) else []
     if {*names} - {OF_NEW_VOLUME} and UNFINISHED not in names:
         raise FileAlreadyExists("a new or empty folder is needed", path=target)
     files.make_dir(target)
     if isinstance(files, PosixFileSystem):
-        restrict(target, None if original is None or original.is_in_memory else original.home)
+        restrict(target)
     files.sync_dir(os.path.dirname(target))
     lock = as_file_system(files).lock(marker)  # a file system is tied to the folder that it locks
     try:
@@ -60,6 +60,15 @@ def building(files: FileSystem, target: str, original: LocalStore | None = None)
         lock.release()
 
 
+def write_api_keys(files: FileSystem, target: str, data: bytes | None) -> None:
+    """Inside building(): gives the new database the API keys of its original, or a server would admit more clients
+    than the original's did. None: the original has never had any."""
+    if data is not None:
+        with files.open(os.path.join(target, API_KEYS), CREATE) as file:
+            file.pwrite(data, 0)
+            file.sync()
+
+
 def _unmark(files: FileSystem, target: str) -> None:
     files.unlink(os.path.join(target, UNFINISHED))
     files.sync_dir(target)
@@ -67,7 +76,7 @@ def _unmark(files: FileSystem, target: str) -> None:
 
 def discard(files: FileSystem, target: str) -> None:
     """Inside building(): removes what has been written so far."""
-    names = [name for name in files.list_dir(target) if is_ours(name) and name != UNFINISHED]
+    names = [name for name in files.list_dir(target) if (is_ours(name) or name == API_KEYS) and name != UNFINISHED]
     for name in sorted(names, key=CURRENT.__ne__):
         files.unlink(os.path.join(target, name))
     if names:

@@ -43,7 +43,7 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], part: Callable[[
     """Creates a database at `path`, which must not exist or must be an empty folder, with everything committed before
     the call. Commits continue meanwhile. `part` makes the copy's tree from the whole, and says where its log begins."""
     files, target = files_of_copies(store), os.path.abspath(os.fspath(path))
-    with store.use(), building(files, target, store):
+    with store.use(), building(files, target):
         link_files(store, files, target, part=part)
 
 

@@ -11,7 +11,7 @@ from phantomdb.core._ext.storage.disk.files import BridgedFileSystem
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage import stored_options
-from phantomdb.core.storage.building import building, discard
+from phantomdb.core.storage.building import building, discard, write_api_keys
 from phantomdb.core.storage.checkpoint import files_of_copies, link_files
 from phantomdb.core.storage.history import begin_history, database_of
 from phantomdb.core.storage.memory_disk import MemoryDisk
@@ -28,7 +28,7 @@ def copy_to_folder(
 ) -> None:
     """Creates a database at `path`; see Database.checkpoint."""
     files, target = files_of_copies(store), os.path.abspath(os.fspath(path))
-    with store.use(), _held(store, as_of) as snapshot, building(files, target, store):
+    with store.use(), _held(store, as_of) as snapshot, building(files, target):
         _copy(store, files, target, since, snapshot)
 
 
@@ -66,4 +66,5 @@ def _copy(
     if store.engine.has_rules:  # tables may have begun to move meanwhile
         discard(files, target)
         copy_rows(store, files, target, as_of_ts)
+    write_api_keys(files, target, store.api_keys())
     begin_history(files, target, database_of(store))

@@ -3,6 +3,7 @@
     FORMAT   CURRENT   MANIFEST-000007   LOCK      000000000042.table   000000000043.values   000000000044.log
     OPTIONS            only if somebody has named an option that belongs to the data
     HISTORY            only in a copy, or if there are scheduled backups: history.py
+    keys.json          only if there are API keys, which a server reads and every copy takes along
     UNFINISHED         only until a copy or a restore is complete: building.py
     073105582047.run   writes or locks of an open transaction that exceed its memory; any number of these
 
@@ -18,6 +19,7 @@ from typing import NamedTuple
 
 FORMAT, CURRENT, LOCK, OPTIONS = "FORMAT", "CURRENT", "LOCK", "OPTIONS"
 HISTORY, UNFINISHED = "HISTORY", "UNFINISHED"
+API_KEYS = "keys.json"  # written by phantomdb/server/keys.py
 # Used by nodes of a cluster: copies that come and go, and the progress of replacing the database by one.
 NODE = "NODE"  # written by cluster/identity.py
 GROUPS, GROUP_FOLDERS = "GROUPS", "groups"  # cluster/groups/folders.py

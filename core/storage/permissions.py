@@ -1,6 +1,6 @@
-"""Keeps a copy of a database from the users of this machine who cannot read its original.
+"""File modes: a database, its copies and its backups are for their owner alone, as after PostgreSQL's initdb.
 
-The copy's folder does that, not its files: those may be hard links, which share their mode with the original's.
+The engine makes its own files and folders so (_ext/storage/disk/).
 """
 
 from __future__ import annotations
@@ -8,36 +8,31 @@ from __future__ import annotations
 import logging
 import os
 import stat
-from pathlib import Path
-
-from phantomdb.core.storage.file_names import CURRENT
+from contextlib import suppress
+from typing import BinaryIO
 
 LOGGER = "phantomdb.backups"
+FILE_MODE, FOLDER_MODE = 0o600, 0o700
 
 
-def forbidden_bits(original: str | None, group: int) -> int:
-    """Returns the bits of a mode that a copy with this group must not have. `original` is the database's folder; None
-    if it is in memory or elsewhere, and the copy is then for its owner alone."""
-    private = stat.S_IRWXG | stat.S_IRWXO
-    if original is None:
-        return private
-    file = Path(original, CURRENT).resolve()
-    try:  # a reader has to pass each folder above the file, too
-        needed = [(file.stat(), stat.S_IROTH), *((folder.stat(), stat.S_IXOTH) for folder in file.parents)]
-    except OSError:
-        return private
-    if not all(status.st_mode & (bit << 3 if status.st_gid == group else bit) for status, bit in needed):
-        return private
-    return 0 if all(status.st_mode & bit for status, bit in needed) else stat.S_IRWXO
+def private_file(path: str | os.PathLike[str]) -> BinaryIO:
+    """Creates a file that must not exist yet. Root gives it to the owner of its folder, who must still read it after a
+    command that ran by sudo. Raises OSError."""
+    file = os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, FILE_MODE), "wb")
+    if os.geteuid() == 0:
+        with suppress(OSError):  # some file systems have no owners
+            folder = os.stat(os.path.dirname(path) or ".")
+            os.fchown(file.fileno(), folder.st_uid, folder.st_gid)
+    return file
 
 
-def restrict(folder: str, original: str | None) -> None:
-    """Makes a folder as private as `original`, before rows are written to it. Logs a warning if that is impossible, as
-    in another user's folder or on a disk without modes: a backup there is still better than none."""
+def restrict(folder: str) -> None:
+    """Closes a folder to other users before rows are written to it: its files may be hard links to those of an older
+    release, which all could read. Logs a warning if that is impossible, as in another user's folder or on a disk
+    without modes: a backup there is still better than none."""
     try:
-        status = os.stat(folder)
-        if surplus := status.st_mode & forbidden_bits(original, status.st_gid):
-            os.chmod(folder, stat.S_IMODE(status.st_mode) & ~surplus)
+        if (mode := stat.S_IMODE(os.stat(folder).st_mode)) & (surplus := stat.S_IRWXG | stat.S_IRWXO):
+            os.chmod(folder, mode & ~surplus)
     except OSError as error:
         logging.getLogger(LOGGER).warning(
             "other users may read the database in %s, since its mode cannot be changed (%s): use a new folder in it",

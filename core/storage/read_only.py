@@ -56,7 +56,7 @@ class ReadOnlyStore(LocalStore):
         except BaseException:
             self._let_go()
             raise
-        self.home = home
+        self.home = self.keys_folder = home
         self.control.refuse_writes()
 
     def close(self) -> None:

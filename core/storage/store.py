@@ -14,12 +14,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import ClockWasAhead, NodeFolder, PhantomError
 from phantomdb.core.options import STORED, Options, StoredValue
 from phantomdb.core.storage import picker, stored_options
 from phantomdb.core.storage.background import Background
-from phantomdb.core.storage.file_names import COLUMN_COPIES, OPTIONS
+from phantomdb.core.storage.file_names import API_KEYS, COLUMN_COPIES, OPTIONS
 from phantomdb.core.storage.limits import FORMAT_VERSION
 from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.core.storage.store_files import StoreFiles
@@ -49,6 +50,7 @@ class LocalStore(StoreFiles):
 
     is_in_memory = False  # opened as :memory:, so the paths that a program names lie on another file system
     key_names: Callable[[], list[str]] = list  # a server sets it: the users that it knows beside the roles
+    keys_folder: str | None = None  # where the API keys are, if not with the other files
 
     is_attached = False  # this process is a worker of the one that has the files (phantomdb/attached/)
     worker_number = 0  # of such a process: from 1, and never given twice while the owner has the folder
@@ -170,6 +172,12 @@ class LocalStore(StoreFiles):
     def has_column_copies(self) -> bool:
         """Whether the folder for them exists; the store itself never looks into it."""
         return self.options.file_system is None and os.path.isdir(os.path.join(self.home, COLUMN_COPIES))
+
+    def api_keys(self) -> bytes | None:
+        """The file of API keys, for a copy or a backup. None if there has never been one. Raises StorageError."""
+        if self.keys_folder is not None and os.path.exists(apart := os.path.join(self.keys_folder, API_KEYS)):
+            return PosixFileSystem().read_file(apart)
+        return self.file_system.read_file(own) if self.file_system.exists(own := self.path(API_KEYS)) else None
 
     @property
     def is_disk_full(self) -> bool:

@@ -15,7 +15,8 @@ from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.instance import MEMORY
 from phantomdb.core.options import Options
 from phantomdb.core.storage.building import building
-from phantomdb.core.storage.file_names import is_ours
+from phantomdb.core.storage.file_names import API_KEYS, is_ours
+from phantomdb.core.storage.permissions import private_file
 from phantomdb.protocol.answers import Written
 
 if TYPE_CHECKING:
@@ -47,9 +48,9 @@ async def _fetch(connection: Connection, folder: str, as_of: AsOf) -> None:
         written = Written.of(await connection.call("copy_database", as_of))
         try:
             for name, size in written.sizes:
-                if not is_ours(name):
+                if not is_ours(name) and name != API_KEYS:
                     raise CorruptionError(f"the server has sent a file that is no part of a database: {name}")
-                with open(os.path.join(folder, name), "wb") as file:
+                with private_file(os.path.join(folder, name)) as file:
                     await download_part(connection, written.file, size, file)
                     file.flush()
                     await connection.driver.slowly(os.fsync, file.fileno())

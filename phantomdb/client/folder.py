@@ -91,7 +91,7 @@ def server_of(folder: str, *, creates: bool = True) -> str:
     while not _answers(path):
         if creates:
             with suppress(OSError):  # the server will report it better
-                os.mkdir(folder)
+                os.mkdir(folder, 0o700)
         elif not os.path.exists(folder):
             raise FileMissing("the database's folder was removed or renamed", path=folder)
         with _alone(folder):

@@ -94,6 +94,7 @@ class Service:
     def __init__(self, database: Database, admission: Admission, host: Host | None = None) -> None:
         self.database, self.admission = database, admission
         database.store.key_names = admission.keys.names
+        database.store.keys_folder = admission.options.keys_folder or database.store.keys_folder
         self.options, self.limits = admission.options, admission.http
         backends = database.queries.shared(Backends)
         backends.history.slow_s, backends.connections_max = self.options.slow_statement_s, self.options.connections_max

@@ -151,7 +151,7 @@ class Places:
         if self._folder is not None:
             if not files.has_room(os.path.dirname(self._folder.path), size):
                 raise NoRoom
-            os.makedirs(self._folder.path, exist_ok=True)
+            os.makedirs(self._folder.path, 0o700, exist_ok=True)
             return self._folder.file(name), self._folder
         if self._temporary is None or size > self._temporary_left or not files.has_room(self._temporary, size):
             raise NoRoom

@@ -46,8 +46,9 @@ class Schedule:
 
     def __init__(self, store: LocalStore, options: ServerOptions, host: Host | None) -> None:
         self._store, self.options, self._host = store, options, host
-        self.place = place_at(options.backup_to or "", store.home)
+        self.place = place_at(options.backup_to or "")
         self.error: str | None = None  # of the last attempt
+        self.loss: str | None = None  # outlasts the base that makes up for it, or nobody would see it
         self.is_base_wanted = self.is_base_running = False
         self._failures = 0
         self._writer: Writer | None = None
@@ -123,7 +124,7 @@ class Schedule:
             try:
                 if not self.is_in_charge:
                     self._drop_writer()
-                    self._last = self._complete_at = self.error = self._base_error = None
+                    self._last = self._complete_at = self.error = self.loss = self._base_error = None
                     self._has_ended_well = is_last
                     self._note_home()
                 elif not is_last:
@@ -183,6 +184,8 @@ class Schedule:
 
     def _add_base(self, writer: Writer) -> None:
         began, options = time.time(), self.options
+        if writer.base is not None:
+            self.loss = None
         self.is_base_running, self.is_base_wanted = True, False
         member = None if self._host is None else self._host.member
         try:
@@ -210,7 +213,11 @@ class Schedule:
         if self._writer is not None and time.monotonic() >= self._changes_due_s:
             self._changes_due_s, began = time.monotonic() + self.options.backup_changes_s, time.time()
             self._writer.add_changes()
-            if self._writer.base is not None:
+            if self._writer.base is None:
+                return
+            if self._writer.needs_check():
+                self._check_due_s = 0.0
+            else:
                 self._complete_at, self.error = began, self._base_error
 
     def _check(self, writer: Writer) -> None:
@@ -226,7 +233,7 @@ class Schedule:
             self._note(error)
             return
         if fault is not None:
-            self._complete_at = None
+            self._complete_at, self.loss = None, fault
             self._note(StorageError(fault))
 
     def _drop_writer(self) -> None:

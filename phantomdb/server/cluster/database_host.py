@@ -196,7 +196,7 @@ class DatabaseHost(ServedDatabase, Host):
             )
             own = identity.move(*self._addresses)
             Path(self.directory).mkdir(parents=True, exist_ok=True)
-            restrict(self.directory, None)  # it gets the rows of a database whose folder may be private
+            restrict(self.directory)
             identity.write(self.directory)
             for name, data in invitation["secrets"].items():  # every node accepts the same keys
                 save_secret(self.secrets / name, data)

@@ -145,7 +145,7 @@ class Member(MemberView):
         self.node.watch(self._note_leadership)
         self._has_lost_follower = False
         self.transactions.serve_blocking(EXCHANGE, lambda _node, side: self._exchange(*side))
-        self.transactions.serve_blocking(RESTRICT, lambda _node, _request: restrict(served.database.store.home, None))
+        self.transactions.serve_blocking(RESTRICT, lambda _node, _request: restrict(served.database.store.home))
         self._options = SharedOptions(served, identity, self.node.raft, self.transactions)
         serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
         sessions = Sessions(self.node, self.transactions, self._following, self._note_lost_follower)
@@ -596,7 +596,7 @@ class Member(MemberView):
 
     def _restrict_all_folders(self) -> None:
         """Close each node's folder to other users, before it gets the rows of a backup that may be private."""
-        restrict(self._served.database.store.home, None)
+        restrict(self._served.database.store.home)
         for node, address in self.gossip.others().items():
             try:
                 self.transactions.ask(node, RESTRICT, True)

@@ -1,30 +1,29 @@
-"""A copy is as private as its original."""
+"""A database, its copies and its backups are for their owner alone."""
 
 from __future__ import annotations
 
 import errno
 import os
-import tempfile
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 import phantomdb
+from phantomdb.core.backups.places import Folder
 from phantomdb.core.backups.point_in_time import restore_as_of
+from phantomdb.core.backups.restore import restore
 from phantomdb.core.storage.building import building
 from phantomdb.core.storage.store_files import as_file_system
-from phantomdb.server.backups.schedule import Schedule
-from phantomdb.server.options import ServerOptions
+from tests.support.backups import back_up
+
+NOBODY = 65534
+as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a folder to somebody else")
 
 
-@pytest.fixture
-def top() -> Iterator[Path]:
-    """A folder that every user can reach, unlike pytest's."""
-    before = os.umask(0o022)
-    with tempfile.TemporaryDirectory(dir="/tmp") as folder:
-        os.chmod(folder, 0o755)
-        yield Path(folder)
+@pytest.fixture(autouse=True)
+def careless_umask():
+    before = os.umask(0)
+    yield
     os.umask(before)
 
 
@@ -32,48 +31,70 @@ def mode(path: Path) -> int:
     return path.stat().st_mode & 0o777
 
 
+def file_modes(folder: Path) -> set[int]:
+    return {mode(path) for path in folder.iterdir() if path.name != "LOCK"}  # that has the number of a process
+
+
+def fill(db):
+    db.sql("CREATE TABLE patient AS SELECT repeat(md5('Ada'), 10000) AS name; CREATE USER app PASSWORD 'secret'")
+    db.flush()
+
+
+@pytest.mark.parametrize("opened", [phantomdb.open, pytest.param(phantomdb.connect, marks=pytest.mark.slow)])
+def test_a_new_database_is_private(tmp_path, opened):
+    with opened(tmp_path / "db") as db:
+        fill(db)
+        assert mode(tmp_path / "db") == 0o700 and not any(one & 0o077 for one in file_modes(tmp_path / "db"))
+
+
+def test_in_a_folder_of_its_user_the_files_are_private(tmp_path):
+    (tmp_path / "db").mkdir(0o755)
+    with phantomdb.open(tmp_path / "db") as db:
+        fill(db)
+        assert (mode(tmp_path / "db"), file_modes(tmp_path / "db")) == (0o755, {0o600})
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("name", "own", "expected"),
-    [
-        ("home/db", 0o700, 0o700),
-        ("home/db", 0o750, 0o750),
-        ("home/db", 0o755, 0o755),
-        ("home", 0o700, 0o700),
-        ("home/db/CURRENT", 0o600, 0o700),
-    ],
-)
-def test_copies_have_no_more_readers_than_their_original(top: Path, name: str, own: int, expected: int) -> None:
-    for folder in ("home", "existing", "archive"):
-        (top / folder).mkdir()
-    with phantomdb.open(top / "home/db") as db:
-        db.sql("CREATE TABLE patient AS SELECT 'Ada' AS name")
-        (top / name).chmod(own)
-        db.checkpoint(top / "new")
-        db.copy(top / "existing").close()
-        restore_as_of(db, top / "earlier", db.timestamp)
-        Schedule(db.store, ServerOptions(backup_to=str(top / "archive")), None).place.write("rows", b"Ada")
-    with phantomdb.open(top / "new", read_only=True) as backup:
-        backup.checkpoint(top / "restored")
-    assert [mode(top / folder) for folder in ("new", "existing", "earlier", "restored")] == [expected] * 4
-    assert mode(top / "archive/rows") == expected & 0o666
+def test_copies_are_private_even_if_their_original_is_not(tmp_path):
+    for folder in ("existing", "archive"):
+        (tmp_path / folder).mkdir()
+    with phantomdb.open(tmp_path / "db") as db:
+        fill(db)
+        for path in (tmp_path / "db", *(tmp_path / "db").iterdir()):
+            path.chmod(0o755)
+        db.checkpoint(tmp_path / "new")
+        db.copy(tmp_path / "existing").close()
+        restore_as_of(db, tmp_path / "earlier", db.timestamp)
+        back_up(db, Folder(str(tmp_path / "archive")))
+    restore(Folder(str(tmp_path / "archive")), tmp_path / "restored")
+    assert {mode(tmp_path / folder) for folder in ("new", "existing", "earlier", "restored")} == {0o700}
+    assert file_modes(tmp_path / "archive") == {0o600}
 
 
-def test_without_an_original_on_disk_a_folder_is_private_from_its_start(top: Path) -> None:
-    with building(as_file_system(None), str(top / "built")):
-        assert mode(top / "built") == 0o700
-    with phantomdb.open(":memory:") as db:
-        db.checkpoint(top / "saved")
-    assert mode(top / "saved") == 0o700
+def test_a_folder_is_private_before_its_first_file(tmp_path):
+    (tmp_path / "built").mkdir()
+    with building(as_file_system(None), str(tmp_path / "built")):
+        assert mode(tmp_path / "built") == 0o700
 
 
-def test_a_folder_that_stays_open_is_named(
-    top: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
-) -> None:
-    def refuse(*_: object) -> None:
+@as_root
+def test_what_root_writes_for_another_user_stays_readable_for_that_user(tmp_path):
+    for folder in (tmp_path / "db", tmp_path / "archive"):
+        folder.mkdir(0o700)
+        os.chown(folder, NOBODY, NOBODY)
+    with phantomdb.open(tmp_path / "db") as db:
+        fill(db)
+        back_up(db, Folder(str(tmp_path / "archive")))
+    assert file_modes(tmp_path / "db") == {0o644}
+    assert {path.stat().st_uid for path in (tmp_path / "archive").iterdir()} == {NOBODY}
+
+
+def test_a_folder_that_stays_open_is_named(tmp_path, monkeypatch, caplog):
+    def refuse(*_):
         raise PermissionError(errno.EPERM, "Operation not permitted")
 
+    (tmp_path / "shared").mkdir()
     monkeypatch.setattr(os, "chmod", refuse)
     with phantomdb.open(":memory:") as db:
-        db.checkpoint(top / "shared")
-    assert f"other users may read the database in {top}/shared" in caplog.text
+        db.checkpoint(tmp_path / "shared")
+    assert f"other users may read the database in {tmp_path}/shared" in caplog.text

@@ -35,6 +35,7 @@ cdef extern from "unistd.h" nogil:
     ctypedef long off_t
     ssize_t c_pread "pread"(int descriptor, void *buffer, size_t size, off_t offset) noexcept
     ssize_t c_pwrite "pwrite"(int descriptor, const void *data, size_t size, off_t offset) noexcept
+    unsigned geteuid() noexcept
     int c_close "close"(int descriptor) noexcept
     int linkat(int source_folder, const char *source, int target_folder, const char *target, int flags) noexcept
     int unlinkat(int folder, const char *path, int flags) noexcept
@@ -45,6 +46,7 @@ cdef extern from "fcntl.h" nogil:
 cdef extern from "sys/stat.h" nogil:
     cdef struct stat_result "stat":
         off_t st_size
+        unsigned st_uid
     int c_fstat "fstat"(int descriptor, stat_result *out) noexcept
 cdef extern from "sys/mman.h" nogil:
     void *c_mmap "mmap"(void *address, size_t size, int protection, int flags, int descriptor, off_t offset) noexcept
@@ -53,7 +55,8 @@ cdef extern from "sys/mman.h" nogil:
     void *MAP_FAILED
 
 cdef enum:
-    FILE_PERMISSIONS = 0o644         # before the umask
+    PRIVATE_MODE = 0o600
+    READABLE_MODE = 0o644
     CACHED_BYTES_MAX = 1 << 16       # that a thread which must not wait reads at a time
 
 cdef struct PosixFile:               # what a FileHandle points to
@@ -67,10 +70,19 @@ cdef inline HeldFolder *_folder_of(FileHandle *file) noexcept nogil:
 
 # ---- names ---------------------------------------------------------------------------------------
 
+cdef int _new_mode(const Place *place) noexcept nogil:
+    """Files are private, except root's in another user's database: after a command by sudo its owner must read them."""
+    cdef stat_result folder
+    if geteuid() == 0 and place.folder != NULL and c_fstat(place.descriptor, &folder) == 0 and folder.st_uid != 0:
+        return READABLE_MODE
+    return PRIVATE_MODE
+
+
 cdef int _open_at(const Place *place, int flags) noexcept nogil:
-    cdef int descriptor = openat(place.descriptor, place.name, flags | O_CLOEXEC, FILE_PERMISSIONS)
+    cdef int mode = _new_mode(place) if flags & O_CREAT else 0
+    cdef int descriptor = openat(place.descriptor, place.name, flags | O_CLOEXEC, mode)
     while descriptor < 0 and errno == EINTR:
-        descriptor = openat(place.descriptor, place.name, flags | O_CLOEXEC, FILE_PERMISSIONS)
+        descriptor = openat(place.descriptor, place.name, flags | O_CLOEXEC, mode)
     return descriptor
 
 

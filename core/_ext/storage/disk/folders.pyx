@@ -217,7 +217,7 @@ def _names(name, dir_fd=None):
 
 def _make_dir(name, dir_fd=None):
     try:
-        os.mkdir(name, dir_fd=dir_fd)
+        os.mkdir(name, 0o700, dir_fd=dir_fd)
     except OSError as error:
         try:
             if stat.S_ISDIR(os.stat(name, dir_fd=dir_fd).st_mode):

@@ -63,6 +63,11 @@ class Restoring:
     def _load(self, database: Database, backup: Database, prepare: Callable[[], None]) -> None:
         if backup.store.engine.has_rules:
             raise InvalidArgument(f"{backup.store.home} is a node's folder, and has only a share of the sharded tables")
+        if backup.store.api_keys() is not None and database.store.api_keys() is None:
+            raise InvalidArgument(
+                "the backup's database asks for keys, and this cluster has none: add one by `phantomdb keys add`, or "
+                "copy the backup's keys.json into a node's folder, and name a key in the URL"
+            )
         if backup.store.format >= FORMAT_OF_LARGE_VALUES > database.store.allowed_format():
             raise InvalidArgument(
                 "the older version cannot read the rows of this backup: upgrade all nodes, then run phantomdb cluster "
