@@ -16,7 +16,14 @@ from msgspec.structs import astuple
 from phantomdb.core.access.rights import Rights, denied, rights_of
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of, index_columns_of, parts
-from phantomdb.core.catalog.objects import Domain, Function, Owned, StoredExpression, Support, Table
+from phantomdb.core.catalog.objects import (
+    Domain,
+    Function,
+    Owned,
+    StoredExpression,
+    Support,
+    Table,
+)
 from phantomdb.core.catalog.resolved import ObjectName
 from phantomdb.core.catalog.types.domain_values import domains_inside
 from phantomdb.core.frontends.services import service
@@ -85,7 +92,7 @@ def _is_refused(rights: Rights, item: object) -> TypeGuard[Function]:
     return isinstance(item, Function) and item.is_revoked and not rights.may("execute", item)
 
 
-def _called(catalog: Catalog, definition: object) -> Iterator[Function | None]:
+def called_functions(catalog: Catalog, definition: object) -> Iterator[Function | None]:
     """Yields the functions that a definition calls, also through inlined functions and casts to domains."""
     waiting, domains = [definition], set[int]()
     while waiting:
@@ -105,7 +112,10 @@ def revoked_calls(catalog: Catalog, rights: Rights, definition: object) -> list[
     if not definition or not _has_revoked(catalog, rights):
         return []
     if (key := ("revoked calls", id(definition))) not in rights.cache:  # the entry keeps the id from being reused
-        rights.cache[key] = definition, [one for one in _called(catalog, definition) if _is_refused(rights, one)]
+        rights.cache[key] = (
+            definition,
+            [one for one in called_functions(catalog, definition) if _is_refused(rights, one)],
+        )
     found: list[Function] = rights.cache[key][1]
     return found
 

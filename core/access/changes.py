@@ -9,7 +9,8 @@
 The grants and policies are today's. What their subqueries read is as it was before the commit for the old row, and
 after it for the new one. So a commit may show or hide rows that it has not changed, for example by a new membership:
 these come as inserts and deletes of that commit (visible_rows.py). A change of the rules themselves is no commit that a
-subscriber could resume from. If it shows or hides rows, the feed ends with FeedLost.
+subscriber could resume from. If it shows or hides rows, the feed ends with FeedLost. Columns and tables that are gone
+are judged by the rights of the commit's time (past.py).
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING, cast
 
+from phantomdb.core.access.past import lost_columns, withheld_columns
 from phantomdb.core.access.rights import rights_of
 from phantomdb.core.access.rows import masking, row_test
 from phantomdb.core.access.visible_rows import VisibleRows, outdated
@@ -203,6 +205,7 @@ class _Commit:
         self._session, self._rights, self._catalog = session, rights, catalog
         self._timestamp, self._snapshots = timestamp, snapshots
         self._rows: dict[int, RowTransaction] = {}  # by timestamp
+        self._withheld: dict[int, set[int]] = {}  # by table
 
     def revealed(self, visible: VisibleRows, changes: Sequence[RowChange]) -> list[RowChange]:
         """The rows that the commit has shown or hidden, and that are not among its `changes`. For shown(), each is a
@@ -224,12 +227,21 @@ class _Commit:
     def shown(self, change: RowChange) -> RowChange | None:
         then, today = change.table, self._catalog.get(change.table.id)
         if not isinstance(today, Table):  # dropped: its last rules say who learns of that
-            is_told = _may_follow(self._rights, then) and (change.key is None or self._rights.sees_all(then))
+            is_told = _may_follow(self._rights, then) and (
+                change.key is None or (self._rights.sees_all(then) and not self._withheld_of(then))
+            )
             return change if is_told else None
         if not _may_follow(self._rights, today):
             return None
-        if change.key is None or self._rights.sees_all(today):
+        if change.key is None:
             return change
+        withheld = self._withheld_of(then)
+        if not withheld and self._rights.sees_all(today):
+            return change
+        if then.primary_key != today.primary_key or withheld:
+            readable = (one not in withheld and self._rights.may("select", today, one) for one in _key_columns(then))
+            if not all(readable):  # the commit that has replaced this key delivers all rows anew
+                return None
         old = change.old if self._is_visible(today, then, change.old, self._timestamp - 1) else None
         new = change.new if self._is_visible(today, then, change.new, self._timestamp) else None
         if old is not None and new is None and change.new is not None:
@@ -242,11 +254,20 @@ class _Commit:
                     ]
                 ),
             )
-        mask = masking(self._rights, today, then)
+        mask = masking(self._rights, today, then, withheld)
         if mask is not None:
             old, new = old and mask(old), new and mask(new)
         is_hidden = old == new and (old is None or mask is not None) and repr(old) == repr(new)
         return None if is_hidden else change._replace(old=old, new=new)
+
+    def _withheld_of(self, then: Table) -> set[int]:
+        if (columns := self._withheld.get(then.id)) is None:
+            today = self._catalog.get(then.id)
+            if columns := set() if today is then else lost_columns(then, today):
+                earlier = self._session.engine.tables.catalogs.as_of(self._timestamp)
+                columns = withheld_columns(self._rights.role, earlier, self._catalog, then)
+            self._withheld[then.id] = columns
+        return columns
 
     def _is_visible(self, today: Table, then: Table, row: Row | None, timestamp: int) -> bool:
         test = row_test(self._session, self._catalog, today, "select")

@@ -25,10 +25,11 @@ from phantomdb.core.access.calls import (
     require_unrevoked,
     require_unrevoked_in_write,
 )
-from phantomdb.core.access.rights import owner_rights, rights_of
+from phantomdb.core.access.rights import owner_rights, rights_of, takes_grant
 from phantomdb.core.access.values import Lifter, Row, SessionValues, run_values
+from phantomdb.core.access.writers import require_calls_of_temporary
 from phantomdb.core.catalog.dependencies import index_columns_of, parts
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, Policy, StoredExpression, Table, View
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Policy, StoredExpression, Table, View
 from phantomdb.core.catalog.views import shown_rows, view_below
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidObjectDefinition
 from phantomdb.core.plans import plan
@@ -112,7 +113,7 @@ class Guard:
         self._resolved = statement.resolved
         for part in walk(statement):
             function = self.catalog.get(plan.called_routine(part) or 0)
-            if isinstance(function, Function) and (function.is_definer or function.is_revoked):
+            if takes_grant(function):
                 self.rights.require("execute", function)
             if isinstance(part, plan.Lock):
                 self._locks.update({lock.key.id: lock for lock in part.rows})
@@ -208,6 +209,7 @@ class Guard:
     def _allowed(self, scan: plan.Scan | plan.RowsByKey, table: Table, reading: _Reading) -> plan.Node:
         if reading.is_written:
             self._require_use(table)
+        self.rights.require_current(table)
         if isinstance(scan, plan.Scan) and scan.as_of is not None:
             self.rights.require_past(table, "AS OF")
         is_locked = any(item.column.id in self._locks for item in scan.columns)
@@ -314,6 +316,7 @@ class Guard:
         self._used.add(view.id)
         self.rights.require_current(view)
         require_calls(self.catalog, view, view.query)
+        require_calls_of_temporary(self.catalog, self._of_session, view)
         require_unrevoked(self.catalog, self._of_session, view.query, view.resolved)
         if (reader := self._reader_in(view)) is not None:
             with self._with_rights(reader):
@@ -352,9 +355,12 @@ class Guard:
         named = references(change) - (set() if isinstance(change, plan.Insert) else {change.key.id})
         needs = [] if isinstance(change, plan.Insert) and change.is_first_fill else _needs(table, change, named)
         self._require_use(view or table)
+        for relation in (table, view):
+            require_calls_of_temporary(self.catalog, self._of_session, relation)
         self._used.add(table.id)
         writer = self.rights if view is None else self._require_views(view, needs)
         if writer is not None:
+            writer.require_current(table)
             for privilege, columns in needs:
                 writer.require(privilege, table, columns)
         for given in _inserted(change):

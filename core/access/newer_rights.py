@@ -8,11 +8,12 @@ result is a catalog with a version of its own, so no plan or verdict that was ca
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from copy import copy
 
 from msgspec.structs import replace
 
+from phantomdb.core.access.past import lost_columns
 from phantomdb.core.catalog.catalog import Catalog, NewerRights
 from phantomdb.core.catalog.kinds.dependencies import used_by
 from phantomdb.core.catalog.objects import CatalogObject, RoleDefinition, Table, View
@@ -53,6 +54,7 @@ def with_newer_rights(catalog: Catalog, start: Catalog, newest: Catalog) -> Cata
                 changed[number] = replace(own, **fields)
     if not changed:
         return catalog
+    unusable.update(_outlived(catalog, newest, changed))
     replaced = dict(earlier.replaced)
     for number, item in changed.items():
         replaced[number] = replaced[number][0] if number in replaced else catalog.get(number), item
@@ -60,6 +62,18 @@ def with_newer_rights(catalog: Catalog, start: Catalog, newest: Catalog) -> Cata
     after.stored_version = catalog.stored_version
     after.newer_rights = NewerRights(newest, replaced, frozenset(unusable))
     return after
+
+
+def _outlived(catalog: Catalog, newest: Catalog, changed: Mapping[int, CatalogObject | None]) -> Iterator[int]:
+    """Yields the tables of the snapshot that have since lost columns, which the changed rights might open although they
+    were never meant for these."""
+    concerns_all = any(not isinstance(item, Table | View) for item in changed.values())
+    for number in newest.objects.differences(catalog.objects) if concerns_all else changed:
+        own, new = catalog.get(number), newest.get(number)
+        if not (isinstance(own, Table) and isinstance(new, Table)):
+            continue
+        if any(column < new.next_column_id for column in lost_columns(own, new)):  # or the transaction has added it
+            yield number
 
 
 def without_newer_rights(catalog: Catalog) -> Catalog:

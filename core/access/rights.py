@@ -1,7 +1,8 @@
 """What a role may do in one catalog.
 
 admin             may do everything, and no rule applies to it
-reader, writer    need no grants, but obey policies
+reader, writer    need no grants for tables, but obey policies, and whatever is revoked from PUBLIC of functions,
+                  databases, types and languages; a function with SECURITY DEFINER takes a grant
 any other role    may do what is granted to it, to the roles that it inherits from, and to PUBLIC; it changes
                   the definitions of what these roles own
 """
@@ -10,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeGuard
 
 from phantomdb.core import context
 from phantomdb.core.access.privileges import class_of, of_owner
@@ -38,8 +39,8 @@ from phantomdb.core.roles import BUILT_IN, PREDEFINED, PUBLIC, AnyRole, Role
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
 
-_OF_READERS = frozenset({"select", "usage", "execute", "connect", "temporary"})
-_NOT_OF_WRITERS = frozenset({"create", "references", "trigger"})
+_OF_READERS = frozenset({"select", "usage", "execute", "temporary"})
+_NOT_OF_WRITERS = frozenset({"create", "connect", "references", "trigger"})
 # By the class of an object and a privilege: the predefined roles that have it on all such objects.
 _OF_PREDEFINED: dict[tuple[type, str], tuple[str, ...]] = {
     (Schema, "usage"): ("pg_read_all_data", "pg_write_all_data"),
@@ -107,20 +108,24 @@ def memberships(catalog: Catalog, name: str, *, only_inherited: bool) -> dict[st
     return found
 
 
-def _is_of_level(level: Role, privilege: str, item: Grantable) -> bool:
-    """Whether reader, writer or admin has the privilege without a grant."""
-    if level is Role.ADMIN:
-        return True
+def is_of_level(level: Role, privilege: str, kind: str) -> bool:
+    """Whether reader, writer or admin has the privilege without a grant, on the ordinary objects of a kind."""
+    if level is Role.ADMIN or kind in ("type", "language"):
+        return level is Role.ADMIN
     if level is Role.WRITER:
         return privilege not in _NOT_OF_WRITERS
-    advances_sequence = privilege == "usage" and isinstance(item, Sequence)
-    return privilege in _OF_READERS and not advances_sequence
+    return privilege in _OF_READERS and (privilege, kind) != ("usage", "sequence")
+
+
+def takes_grant(item: object) -> TypeGuard[Function]:
+    """Whether this is a function that not even readers and writers may call without a grant."""
+    return isinstance(item, Function) and (item.is_definer or item.is_revoked)
 
 
 class Rights:
     """What one role may do in one catalog. All threads may share the object. `is_limited` is false if no rule can
-    concern the role, so that its statements need no check. Roles with different values of `key` may not share a plan or
-    a schema of that catalog."""
+    concern the role, so that its statements need no check. `hides_rows` is false if the role may at least read all
+    tables."""
 
     def __init__(self, catalog: Catalog, role: AnyRole) -> None:
         inherited = memberships(catalog, str(role), only_inherited=True)
@@ -138,12 +143,19 @@ class Rights:
         self.creates_databases = own is not None and own.creates_databases
         self.creates_roles = own is not None and own.creates_roles
         self._has_password = own is not None and bool(own.password)
-        self.is_limited = isinstance(role, str) or (
-            not self._bypasses
-            and any(isinstance(item, Table) and item.has_row_security for item in catalog.objects.values())
-        )
-        self.key = role if self.is_limited else None
+        is_built_in = role in (Role.READER, Role.WRITER)
+        closed = list(filter(self._is_closed, self._objects.values())) if is_built_in else []
+        self.hides_rows = isinstance(role, str) or not all(isinstance(item, Function) for item in closed)
+        self.is_limited = self.hides_rows or bool(closed)
         self.cache: dict[object, Any] = {}  # what the other modules derive from these rights
+
+    def _is_closed(self, item: object) -> bool:
+        """Whether a reader or writer lacks the object, or some of its rows."""
+        if isinstance(item, Table):
+            return self.has_policies(item)
+        if isinstance(item, Database):
+            return not self.may("connect", item)
+        return takes_grant(item) and not item.is_trigger and not self.may("execute", item)
 
     # ---------------------------------------------------------------- ownership
 
@@ -185,12 +197,16 @@ class Rights:
     # ---------------------------------------------------------------- grants
 
     def may(self, privilege: str, item: Grantable, column: int | None = None) -> bool:
-        """Whether the role has the privilege on the object, or on that column of it. TRUNCATE removes hidden rows,
+        """Whether the role has the privilege on the object, or on that column of it."""
+        return self.has_by_level(privilege, item) or self.is_granted(privilege, item, column)
+
+    def has_by_level(self, privilege: str, item: Grantable) -> bool:
+        """Whether the role has the privilege without a grant, as reader, writer or admin. TRUNCATE removes hidden rows,
         too, so under policies even a writer needs a grant for it."""
+        if self.level is None or self.level is Role.ADMIN:
+            return self.level is not None
         passes_policies = privilege == "truncate" and isinstance(item, Table) and self.has_policies(item)
-        if self.level is not None and not passes_policies and _is_of_level(self.level, privilege, item):
-            return True
-        return self.is_granted(privilege, item, column)
+        return is_of_level(self.level, privilege, class_of(item)) and not (passes_policies or takes_grant(item))
 
     def is_granted(self, privilege: str, item: Grantable, column: int | None = None) -> bool:
         """Like may(), but without what reader, writer and admin may do without a grant."""
@@ -290,7 +306,7 @@ class Rights:
 
     def sees_all(self, table: Table) -> bool:
         """Whether the role may read every row and column, so that statistics about the table tell it nothing new."""
-        return not self.is_limited or (
+        return not self.hides_rows or (
             not self.has_policies(table) and self.may("select", table) and self.may_use(table)
         )
 
@@ -317,7 +333,7 @@ class Rights:
     def require_statistics(self, what: str, tables: Iterable[Table] | None = None) -> None:
         """Raises InsufficientPrivilege if plans and estimates would reveal something about hidden rows. `tables` are
         those that they are about; None: any table."""
-        if not self.is_limited:
+        if not self.hides_rows:
             return
         named = None if tables is None else list(tables)
         is_foreign = isinstance(self.role, str) and not (all(map(self.owns, named or ())) and self.is_application)
@@ -370,7 +386,7 @@ def require_connect(catalog: Catalog, database: str) -> None:
     """Raises InsufficientPrivilege unless the running statement may read the definitions of the database. Only
     PostgreSQL's protocol has a login to a database, so other sessions can name one that is closed to them."""
     entry = catalog.database(database)
-    if entry is None or entry.grants is None or not isinstance(role := context.current().role, str):
+    if entry is None or entry.grants is None or (role := context.current().role) is Role.ADMIN:
         return
     if not rights_of(catalog, role).may("connect", entry):
         caller = context.caller()

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.access.grant_options import backed
 from phantomdb.core.access.grants import default_grants_of
+from phantomdb.core.access.revocations import require_separable
 from phantomdb.core.access.rights import Rights, kind_of, memberships
 from phantomdb.core.access.usages import usages_in, with_usage
 from phantomdb.core.catalog import names
@@ -92,6 +93,8 @@ def remove_member(
     UndefinedObject if a role is missing."""
     require_grantable(catalog, role)
     require_role(catalog, member)
+    if not only_option:
+        require_separable(role, member)
     if (definition := catalog.role(member)) is None:
         return catalog
     if by_admin and (created := catalog.role(role)) is not None and created.creator == definition.id:

@@ -6,7 +6,7 @@ missing, hidden columns are HIDDEN, changes are checked, and the keys and record
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NoReturn, cast
@@ -95,10 +95,12 @@ def row_test(
     return test
 
 
-def masking(rights: Rights, table: Table, then: Table | None = None) -> Callable[[Row], Row] | None:
+def masking(
+    rights: Rights, table: Table, then: Table | None = None, withheld: Collection[int] = ()
+) -> Callable[[Row], Row] | None:
     """Returns the function that replaces the hidden columns of a row by HIDDEN, or None if the role reads all columns.
-    `then` is the table's definition that the row has, if that is an earlier one."""
-    are_hidden = [not rights.may("select", table, column.id) for column in (then or table).columns]
+    `then` is the table's definition that the row has, if that is an earlier one; `withheld` are hidden in any case."""
+    are_hidden = [one.id in withheld or not rights.may("select", table, one.id) for one in (then or table).columns]
     return (
         None
         if not any(are_hidden)
@@ -227,6 +229,7 @@ class GuardedRows(RowTransaction):
         if table.id not in self._masks:
             rights = self.rights
             rights.require_use(table)
+            rights.require_current(table)
             rights.require("select", table, ())
             self._masks[table.id] = masking(rights, table)
         return self._masks[table.id]

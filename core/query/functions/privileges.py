@@ -231,7 +231,7 @@ _define("pg_has_role", _has_role)
 def _usable_name(name: object) -> object:
     """Raises InsufficientPrivilege if a text or an oid names a sequence only in a schema that is closed to the role."""
     catalog, running = lookup.catalog(), context.current()
-    if isinstance(name, str) and isinstance(running.role, str) and (database := catalog.database(running.database)):
+    if isinstance(name, str) and running.role is not Role.ADMIN and (database := catalog.database(running.database)):
         path = *usable_schemas(catalog, running.role, running.database, running.search_path), *running.search_path
         if (relation := relation_named(catalog, database.id, path, name)) is not None:
             current_rights(catalog).require_use(relation)

@@ -81,7 +81,8 @@ def _ranks_alike(then: Table, now: Table, node: plan.Scan, ranking: RankedBy) ->
     def stored(table: Table) -> tuple[object, ...]:
         columns = [(column.id, column.type, column.missing) for column in table.columns if column.id in read]
         places = [(place, number) for place, number in enumerate(table.record_columns) if number in read]
-        return table.key_places, table.key_formats, table.is_flexible, table.is_populated, columns, places
+        kind = table.is_flexible, table.is_populated, table.has_row_security
+        return table.key_places, table.key_formats, kind, columns, places
 
     return (
         stored(then) == stored(now)

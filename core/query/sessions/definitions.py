@@ -104,6 +104,10 @@ def _with_owners(session: SessionState, before: Catalog, change: Change, least: 
     if not creator:
         if any(_owner(change.catalog, number) not in ("", _owner(before, number)) for number in numbers):
             identity.require(Role.ADMIN, "give objects to a role")  # not even temporary ones
+        if identity.role is not Role.ADMIN and least is not Role.READER:  # that is for tidying up
+            from phantomdb.core.access.writers import require_definitions
+
+            require_definitions(identity.rights, change.catalog, _changed(before, change.catalog))
         return change, least
     from phantomdb.core.access.definitions import DefinitionCheck
 

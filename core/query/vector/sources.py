@@ -36,6 +36,7 @@ from phantomdb.core.query.vector.arrow.rows import scanned_table
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream
 from phantomdb.core.query.vector.table_reading import TableReading, projection_of, sources_of
 from phantomdb.core.query.vector.values import has_any_length
+from phantomdb.core.roles import Role
 from phantomdb.core.storage.transactions import Reader
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.tables.layout import TableLayout
@@ -85,7 +86,7 @@ class TransactionSource:
         self.prepared, self.engine = prepared, prepared.engine
         self.rows, self.database, self._parameters = rows, database, parameters
         self._cancellation = context.current().cancellation or Cancellation()
-        self._check = self._cancellation.check
+        self._check, self._role = self._cancellation.check, context.current().role
         self._copies: CopyReading | None = None
         self._tables: Sequence[InputTable] = ()
         self.ways: list[Way] = []
@@ -111,6 +112,10 @@ class TransactionSource:
             name = self.rows.catalog.table(node.table).name  # GraphQL refers to tables by today's id
             raise UndefinedTable(f'relation "{name}" did not exist at that moment', table=name)
         layout = rows.layout(node.table)
+        if rows is not self.rows and self._role is not Role.ADMIN:
+            from phantomdb.core.access.past import require_past_scan
+
+            require_past_scan(self._role, rows.catalog, self.rows.catalog, node)
         part = self._part(node, layout, conditions) if conditions else None
         if part is not None and part.rows is not None and (selected := self._selected(part.rows, rows)) is not None:
             index = part.access.index

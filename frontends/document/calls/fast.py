@@ -81,9 +81,10 @@ class FastCollection:
 
     def _is_open_to(self, session: Session) -> bool:
         """Nothing here knows of grants and policies."""
-        return session.identity.role is _ADMIN or not (
-            isinstance(session.identity.role, str) or self.documents.table.has_row_security
-        )
+        if (role := session.identity.role) is _ADMIN or isinstance(role, str):
+            return role is _ADMIN
+        rights = session.identity.limited_rights(self._direct.catalog)
+        return rights is None or rights.sees_all(self.documents.table)
 
     def write(self, session: Session, work: Callable[[Documents], T]) -> tuple[T] | None:
         """Runs `work` in a transaction: (result,). None: nothing was changed, take the general path."""

@@ -27,7 +27,7 @@ def documents_of(session: Session, rows: RowTransaction, table: Table) -> Docume
 
 def documents_to_change(session: Session, rows: RowTransaction, table: Table) -> RowDocuments:
     rights = session.identity.limited_rights(rows.catalog)
-    if rights is not None and (isinstance(rights.role, str) or rights.has_policies(table)):
+    if rights is not None and (isinstance(rights.role, str) or not rights.sees_all(table)):
         return _guarded(session, rows, table)
     return RowDocuments(rows.unguarded, session.engine, document_table(session.engine, table))
 

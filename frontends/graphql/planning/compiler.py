@@ -212,9 +212,10 @@ class RowSource:
         assert isinstance(relation, View)
         self.compiler.tables.update(relation.depends_on)
         if self.compiler.schema.rights.is_limited:  # the core decides with whose rights the view reads
-            if self.compiler.as_of is not None:
+            if self.compiler.as_of is not None and self.compiler.schema.rights.hides_rows:
                 raise GraphQLError(f"{self.entity.name} is a view, which only an admin can read with asOf")
-            return plan.ViewScan(relation.id, tuple(plan.ScanColumn(item.column, item.stored + 1) for item in columns))
+            shown = tuple(plan.ScanColumn(item.column, item.stored + 1) for item in columns)
+            return plan.ViewScan(relation.id, shown, self.compiler.as_of)
         schema, query = self.compiler.schema, relation.query_to_run()
         if schema.catalog.has_roles:
             from phantomdb.core.access.guard import guard_for_views, is_of_roles

@@ -21,7 +21,7 @@ from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Grants, 
 def entities_of(catalog: Catalog, audience: Audience, entities: dict[int, Entity]) -> dict[int, Entity]:
     """Copies, unless no rule concerns the role. An entity without attributes takes new rows, and shows none."""
     rights = rights_of(catalog, audience.role)
-    if not rights.is_limited and audience.schemas is None:
+    if not rights.hides_rows and audience.schemas is None:
         return entities
     granted = {
         number: own
@@ -51,7 +51,7 @@ def is_hidden(catalog: Catalog, audience: Audience, number: int) -> bool:
 def _granted(rights: Rights, entity: Entity) -> Entity | None:
     relation = entity.relation
     assert isinstance(relation, Table | View)
-    if isinstance(rights.role, str) and not rights.may_use(relation):
+    if not rights.may_use(relation):
         return None
     own = replace(entity, relations={})
     if not isinstance(rights.role, str):  # a reader's mutations are refused when they run

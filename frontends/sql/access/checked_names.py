@@ -42,7 +42,8 @@ def _needs_check(names: Names, name: plan.Expression) -> bool:
     rights = names.rights
     if rights is None or names.runs_as is None or _is_resolved(names, name):
         return False
-    return not all(rights.may("usage", schema) for schema in names.catalog.schemas(names.database.id))
+    schemas = names.catalog.schemas(names.database.id)
+    return not (rights.may("connect", names.database) and all(rights.may("usage", schema) for schema in schemas))
 
 
 def _is_resolved(names: Names, name: plan.Expression) -> bool:

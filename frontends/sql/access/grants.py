@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.access.grants import with_default_grants, with_grants_on
 from phantomdb.core.access.privileges import PRIVILEGES, class_of
+from phantomdb.core.access.revocations import require_revoked, require_revoked_by_default
 from phantomdb.core.access.rights import column_ids, denied, grants_of, memberships, rights_of
 from phantomdb.core.access.roles import ADMINS
 from phantomdb.core.access.usages import LANGUAGES, language_usage, type_usage
@@ -36,7 +37,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.registry import overloads
 from phantomdb.core.query.notices import warning
-from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, Role
+from phantomdb.core.roles import OWNER, PUBLIC, Role
 from phantomdb.frontends.sql.access.roles import (
     add,
     current_role,
@@ -57,6 +58,7 @@ from phantomdb.frontends.sql.routines.definitions import KINDS, existing_functio
 from phantomdb.frontends.sql.syntax.parse import names_of, text_of
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _CLASSES = {
@@ -90,8 +92,20 @@ def bind_grant(ddl: DdlContext, node: pg.GrantStmt) -> None:
                 _report_missing_option(ddl, node, item, column, has_some=bool(allowed))
             grants += [Grant(role, name, column, grantor, "grant_option" in node) for role in roles for name in allowed]
         add(ddl, partial(with_grants_on, target=item, grants=grants, are_granted=is_grant, cascade=cascade))
-        if is_grant and grants and isinstance(item, Table | View):
+        if not is_grant:
+            _check(ddl, partial(require_revoked, target=item, revoked=grants))
+        elif grants and isinstance(item, Table | View):
             _warn_of_hidden_rows(ddl, item)
+
+
+def _check(ddl: DdlContext, require: Callable[[Catalog], None]) -> None:
+    """Adds a step that tests the result of those before it."""
+
+    def step(catalog: Catalog) -> Catalog:
+        require(catalog)
+        return catalog
+
+    add(ddl, step)
 
 
 def _grantor(
@@ -119,6 +133,8 @@ def _grantor(
             roles = [named]
         else:
             text = f'GRANTED BY has no effect on "{item.name}": it takes a role of yours with the grant option'
+            if not is_grant:
+                raise InvalidGrantOperation(text, detail="Without the clause, REVOKE removes your own grants.")
             ddl.notice(warning(text))
     best = max(roles, key=lambda role: len(allowed(role)))
     return "" if best == owner else best, allowed(best)
@@ -166,21 +182,17 @@ def bind_default_privileges(ddl: DdlContext, node: pg.AlterDefaultPrivilegesStmt
         if kind == "schema":
             raise InvalidGrantOperation("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
         schemas = [ddl.names.schema(name).id for name in names_of(chosen["schemas"]["arg"]["List"]["items"])]
-    add(
-        ddl,
-        partial(
-            with_default_grants,
-            database=ddl.names.database.id,
-            are_granted="is_grant" in action,
-            defaults=[
-                DefaultGrant(kind, Grant(role, privilege, is_grantable="grant_option" in action), schema, creator)
-                for creator in creators
-                for schema in schemas
-                for role in roles
-                for privilege, _ in _privileges(ddl, action, kind, None)
-            ],
-        ),
-    )
+    defaults = [
+        DefaultGrant(kind, Grant(role, privilege, is_grantable="grant_option" in action), schema, creator)
+        for creator in creators
+        for schema in schemas
+        for role in roles
+        for privilege, _ in _privileges(ddl, action, kind, None)
+    ]
+    database = ddl.names.database.id
+    add(ddl, partial(with_default_grants, database=database, are_granted="is_grant" in action, defaults=defaults))
+    if "is_grant" not in action:
+        _check(ddl, partial(require_revoked_by_default, database=database, revoked=defaults))
 
 
 def _roles(ddl: DdlContext, node: pg.GrantStmt) -> list[str]:
@@ -190,11 +202,11 @@ def _roles(ddl: DdlContext, node: pg.GrantStmt) -> list[str]:
         raise FeatureNotSupported(f"privileges on {kind.removeprefix('OBJECT_').replace('_', ' ')} are not supported")
     if "grant_option" in node and "is_grant" in node and PUBLIC in roles:
         raise InvalidGrantOperation("grant options can only be granted to roles")
-    for role in roles if "is_grant" not in node and "grant_option" not in node else ():
-        if role in BUILT_IN and role not in ADMINS:
-            ddl.notice(
-                warning(f'role "{role}" keeps what it may do without a grant; use a role of CREATE ROLE', "01006")
-            )
+    if "is_grant" not in node and str(Role.ADMIN) in roles and not is_restoring(ddl):
+        raise InvalidGrantOperation(
+            'cannot revoke from role "admin": it is built in, and may do everything',
+            detail="Give the key or user a role of CREATE ROLE in place of admin, and grant that role what it needs.",
+        )
     return [role for role in roles if role not in ADMINS]
 
 

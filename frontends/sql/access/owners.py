@@ -55,7 +55,7 @@ def _harm_of_keeping(catalog: Catalog, item: Owned) -> str:
         acts_as_owner = view.partition is None and not view.is_invoker and bool(view.depends_on)
     else:
         acts_as_owner = isinstance(item, Function) and item.is_definer
-    if acts_as_owner and (catalog.roles() or rights_of(catalog, Role.READER).is_limited):
+    if acts_as_owner and (catalog.roles() or rights_of(catalog, Role.READER).hides_rows):
         return f'"{item.name}" works with the rights of the admin, past all grants and policies'
     return ""
 

@@ -24,7 +24,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, facts
-from phantomdb.core.plans.rewrite import outputs, renumbered, transform
+from phantomdb.core.plans.rewrite import columns_of, outputs, renumbered, transform
 from phantomdb.core.roles import Role
 from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Kind, Type, row
 from phantomdb.frontends.sql.binding import clauses as c
@@ -37,6 +37,7 @@ from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
 from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, text_of
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _XID = Type(Kind.INT, bits=64, name="xid")
@@ -219,6 +220,8 @@ class FromBinder:
             table = then.catalog.table(item.plan.table)  # dropped since, so that only its last rules are left
             if table.has_row_security and (role := context.current().role) is not Role.ADMIN:
                 raise InsufficientPrivilege(f'permission denied: the policies of "{table.name}" hid rows from {role}')
+        if then is not now and isinstance(item.plan, plan.Scan) and context.current().role is not Role.ADMIN:
+            _leave_out_withheld(item.plan, item.scope.relations[0], then.catalog, now.catalog)
         return item
 
     def _relation(self, body: pg.RangeVar) -> FromItem:
@@ -456,6 +459,20 @@ def bind_as_of(queries: BaseQueryBinder, location: int | None) -> plan.Expressio
     """Binds AS OF SYSTEM TIME after the name of a table."""
     node = queries.as_of.pop(location, None) if location is not None else None
     return None if node is None else ExpressionBinder(queries, Scope(), c.AS_OF).bind(node)
+
+
+def _leave_out_withheld(scan: plan.Scan, relation: Relation, earlier: Catalog, now: Catalog) -> None:
+    """Takes the columns that the role was never granted out of a table's earlier state."""
+    from phantomdb.core.access.past import withheld_columns
+
+    table, today = earlier.table(scan.table), now.get(scan.table)
+    withheld = withheld_columns(context.current().role, earlier, now, table)
+    if withheld and (table.is_flexible or len(withheld) == len(table.columns)):
+        raise InsufficientPrivilege(f"permission denied for table {table.name} at that time", table=table.name)
+    hidden = {item.column.id for item in scan.columns if item.source in withheld}
+    relation.columns = [(name, value) for name, value in relation.columns if hidden.isdisjoint(columns_of(value))]
+    if withheld or (isinstance(today, Table) and today.primary_key != table.primary_key):
+        relation.system = []  # they tell of the key, and of the whole row
 
 
 def _may_look_left(node: pg.Node) -> bool:

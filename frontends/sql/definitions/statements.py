@@ -197,14 +197,15 @@ def _perform(
     wrong."""
     if statement.kind != "TruncateStmt":
         sql.session.require_defining()
-    rights = sql.session.identity.limited_rights(rows.catalog) if isinstance(sql.session.identity.role, str) else None
+    limited = sql.session.identity.limited_rights(rows.catalog)
+    rights = limited if isinstance(sql.session.identity.role, str) else None
     types, passed_names = passed_types(parameters) if statement.parameters else ((), ())
     known_fields = partial(sql.session.engine.fields.of, rows=rows) if rights is None else sql.session.known_fields
     fields = CollectionFields(known_fields, statement.kind == "ViewStmt", statement.text)
     builder = Builder(() if variables else parameter_types(statement.parameters, types, passed_names))
     builder.mismatches, builder.are_types_declared = mismatches, isinstance(parameters, TypedValues)
     names = Names(rows.catalog, sql.session.name, search_path, fields)
-    names.rights, names.keeps_views = rights, rights is not None
+    names.rights, names.keeps_views = limited, rights is not None
     if statement.kind in ("CreateTableAsStmt", "SelectStmt"):
         names.runs_as = sql.session.identity.role
     queries = QueryBinder(builder, names, statement.as_of)

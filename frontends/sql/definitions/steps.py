@@ -92,7 +92,8 @@ class DdlContext:
     def __init__(self, queries: BaseQueryBinder, statement: Statement, tag: str) -> None:
         self.queries, self.statement, self.names = queries, statement, queries.names
         self.definition = Definition(tag)
-        self.rights = self.names.rights  # of a role of CREATE ROLE
+        rights = self.names.rights
+        self.rights = rights if rights is not None and isinstance(rights.role, str) else None  # of CREATE ROLE
 
     def warn_of_constants(self, definition: plan.Node | plan.Expression) -> None:
         """Warns if a new view or policy will read a time otherwise than this session does, or a dump's has stems."""
@@ -124,7 +125,7 @@ class DdlContext:
         if catalog is self.names.catalog:
             return self.names
         names = Names(catalog, self.names.database.name, self.names.search_path)
-        names.rights = self.rights
+        names.rights = self.names.rights
         return names
 
     def add(self, apply: Callable[[Catalog], Change]) -> None:

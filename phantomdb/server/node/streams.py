@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
@@ -166,10 +167,10 @@ def _row_batch(batch: RowBatch | ConsumerBatch[Any]) -> list[object]:
     tables = {change.table.id: change.table for change in batch.changes}
     changes: list[list[object]] = [[change.table.id, change.key, change.old, change.new] for change in batch.changes]
     shown: dict[int, Sequence[int]] = {number: range(len(table.columns)) for number, table in tables.items()}
-    for number, table in tables.items():
-        if table.has_row_security or table.grants:
-            rows: list[Any] = [row for change in changes if change[0] == number for row in change[2:] if row]
-            shown[number] = [at for at in shown[number] if not rows or any(row[at] is not HIDDEN for row in rows)]
+    for number in tables:
+        rows: list[Any] = [row for change in changes if change[0] == number for row in change[2:] if row]
+        if id(HIDDEN) in map(id, chain.from_iterable(rows)):
+            shown[number] = [at for at in shown[number] if any(row[at] is not HIDDEN for row in rows)]
             for change in [change for change in changes if change[0] == number]:
                 change[2:] = [_shown(row, shown[number]) for row in change[2:]]
     return [

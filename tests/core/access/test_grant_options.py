@@ -9,7 +9,7 @@ import pytest
 import phantomdb
 from phantomdb.core.access.grant_options import is_change_by
 from phantomdb.core.catalog.objects import Grant
-from phantomdb.core.errors.statements import DependentObjects, InsufficientPrivilege
+from phantomdb.core.errors.statements import DependentObjects, InsufficientPrivilege, InvalidGrantOperation
 
 
 @pytest.fixture
@@ -48,7 +48,9 @@ def test_no_grant_outlasts_its_chain_of_options(db: phantomdb.Database, passing:
 
 def test_granted_by_acts_only_for_a_role_whose_rights_the_session_has(db: phantomdb.Database) -> None:
     db.sql("GRANT SELECT ON t TO bob GRANTED BY ann")
-    db.session(role="bob").sql("GRANT SELECT ON t TO cy GRANTED BY ann; REVOKE ALL ON t FROM bob GRANTED BY ann")
+    db.session(role="bob").sql("GRANT SELECT ON t TO cy GRANTED BY ann")
+    with pytest.raises(InvalidGrantOperation, match="GRANTED BY has no effect"):
+        db.session(role="bob").sql("REVOKE ALL ON t FROM bob GRANTED BY ann")
     assert grants(db) == {("ann", "bob")}
     db.sql("REVOKE ALL ON t FROM bob GRANTED BY ann")
     assert not grants(db)
