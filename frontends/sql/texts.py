@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from phantomdb.core.errors import PhantomError, WriteSetFull
 from phantomdb.core.errors.statements import NoActiveTransaction
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.sessions.implicit import run_implicit
+from phantomdb.core.query.sessions.implicit import SessionTries, run_implicit
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.core.query.sessions.runner import is_large
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -76,6 +76,7 @@ def run_together(
     """Runs all statements or none; tries again after a conflict, as for a single statement. `is_kept`: BEGIN comes
     next, and continues the transaction. `is_undone`: ROLLBACK comes next."""
     session, notices, holds = sql.session, list(sql.notices), False
+    tries = SessionTries(session, sql.configuration.text)
 
     def begin() -> None:
         nonlocal holds
@@ -92,6 +93,7 @@ def run_together(
             if statement.control:
                 raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
             result = sql.run(statement, parameters) if parameters else sql.run_part(statement)
+            tries.note_settings()
         session.has_row_work |= is_large(transaction)
         if is_undone:
             session.rollback()
@@ -102,7 +104,7 @@ def run_together(
     session.has_row_work = False
     with session.attempts() as attempts:
         try:
-            return run_implicit(session, attempts, begin, work)
+            return run_implicit(session, attempts, begin, work, tries)
         except WriteSetFull:
             if is_kept or is_undone or len(statements) == 1:
                 raise

@@ -9,9 +9,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core import context
 from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
 from phantomdb.core.storage.transactions import Tries
+from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
     from phantomdb.core.errors import RetryableConflict
@@ -22,39 +22,49 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class _ShownTries(Tries):
-    """Waits between two attempts as the session's last statement, so that others see the wait and can cancel it."""
+class SessionTries(Tries):
+    """Waits between two attempts as a statement of the session, so that others see the wait and can cancel it. `text`
+    is what they see."""
 
-    def __init__(self, session: Session, text: str) -> None:
+    def __init__(self, session: Session, text: str = "") -> None:
         super().__init__(RETRY_TIMEOUT_S, session.settings.lock_timeout_s)
         self._session, self._count, self._text = session, session.backend.count, text
 
+    def note_settings(self) -> None:
+        """Keeps a lock_timeout that the attempt has set, since its rollback undoes that before the wait."""
+        self._lock_timeout_s = self._session.settings.lock_timeout_s
+
     def wait(self, conflict: RetryableConflict, transaction: KeyTransaction | None = None) -> None:
         session, backend, wait = self._session, self._session.backend, partial(super().wait, conflict, transaction)
+        sent, check = backend.sent, thread.check
 
         def cancellably() -> None:
-            with context.use(context.StatementContext(cancellation=session.within)):
-                wait()
-
-        if backend.statement is not None or backend.count == self._count:
+            if check is None and session.within is not None:
+                thread.check = session.within.check
             wait()
-            return
-        sent, backend.sent = backend.sent, backend.sent or self._text
+
+        backend.sent = sent or self._text
         try:
-            backend.repeat(session, self._count, cancellably)
+            if backend.statement is None and backend.count != self._count:
+                backend.repeat(session, self._count, cancellably)
+            else:
+                cancellably()
         finally:
-            backend.sent = sent
+            backend.sent, thread.check = sent, check
 
 
 def run_implicit(
-    session: Session, attempts: Repetition, begin: Callable[[], object], work: Callable[[], T], text: str = ""
+    session: Session,
+    attempts: Repetition,
+    begin: Callable[[], object],
+    work: Callable[[], T],
+    tries: SessionTries | None = None,
 ) -> T:
     """Calls `begin`, which opens the session's transaction, and then `work`, which may end it. After an error it rolls
-    back, and after a conflict it calls both again. `attempts`: the caller's `session.attempts()`.
-    `text`: what others see of it while it waits."""
+    back, and after a conflict it calls both again. `attempts`: the caller's `session.attempts()`."""
     notices = list(session.notices)
     transaction: KeyTransaction | None = None
-    tries = _ShownTries(session, text)
+    tries = tries or SessionTries(session)
 
     def attempt() -> T:
         nonlocal transaction
