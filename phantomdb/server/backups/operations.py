@@ -59,7 +59,8 @@ class Base(msgspec.Struct):
 
 class Backups(msgspec.Struct):
     """`place`: null if no backups are scheduled. `age_s`: since they last had every commit. `error`: of the last
-    attempt. `database`, `history`: the ids in the files; null unless the server owns the place."""
+    attempt. `loss`: files have disappeared; it stays until the base after the one that makes up for them. `database`,
+    `history`: the ids in the files; null unless the server owns the place."""
 
     place: str | None
     every_s: float
@@ -73,6 +74,7 @@ class Backups(msgspec.Struct):
     bases: list[Base] = []
     database: str | None = None
     history: str | None = None
+    loss: str | None = None
 
 
 def _state(schedule: Schedule) -> Backups:
@@ -93,6 +95,7 @@ def _state(schedule: Schedule) -> Backups:
         [Base(shown(base.end), contents.size(base)) for base in contents.whole_bases],
         None if history is None else history.database,
         None if history is None else history.id,
+        schedule.loss,
     )
 
 

@@ -25,6 +25,7 @@ from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.client import OK
+from phantomdb.server.callers import run_as
 from phantomdb.server.failures import RateLimited, code_of
 from phantomdb.server.graphql.requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
 from phantomdb.server.logs import caller_facts
@@ -156,13 +157,21 @@ class GraphqlSocket:
 
     async def _who(self, payload: dict[str, Any]) -> Caller:
         """The key or token is in the message, where browsers can put it, or in the request's headers. Clients of
-        Hasura put it into the message's member `headers`."""
+        Hasura put it into the message's member `headers`. The same holds for the role that an admin runs as."""
         members = {**payload["headers"], **payload} if isinstance(payload.get("headers"), dict) else payload
-        authorization = next((value for name, value in members.items() if name.lower() == "authorization"), None)
+        headers = {name.lower(): value for name, value in members.items() if isinstance(value, str)}
+        for name in ("phantomdb-role", "phantomdb-claims"):  # to pass over one would give the admin's rows
+            if any(given.lower() == name and not isinstance(value, str) for given, value in members.items()):
+                raise _Broken(BAD_MESSAGE, f"Invalid message received: {name} must be a string")
+        if "phantomdb-claims" in headers:  # as HTTP would bring it
+            headers["phantomdb-claims"] = headers["phantomdb-claims"].encode().decode("latin-1")
+        state = self._socket.state
         try:
-            if isinstance(authorization, str):
-                bearer = authorization.removeprefix("Bearer").strip()
-                self._socket.state.caller = await self._service.callers.by_message(bearer, self._socket.scope)
+            if "authorization" in headers:
+                bearer = headers["authorization"].removeprefix("Bearer").strip()
+                state.caller = await self._service.callers.by_message(bearer, self._socket.scope)
+                headers = {**self._socket.headers, **headers}
+            state.caller = run_as(self._service.caller(self._socket), headers)
             return self._service.caller(self._socket)
         except PhantomError as error:
             self._note("login", code_of(error), time.perf_counter())

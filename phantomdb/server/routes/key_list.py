@@ -1,4 +1,5 @@
-"""GET /keys: the names and roles of the keys. Only `phantomdb keys`, on the server's machine, changes them."""
+"""GET /keys: the names and roles of the keys. Only `phantomdb keys`, on the server's machine, changes them.
+GET /caller: those of the request's own key."""
 
 from __future__ import annotations
 
@@ -28,4 +29,17 @@ async def get(call: Call[None]) -> Response:
     return json_response(Keys([ListedKey(key.name, key.role, key.created) for key in keys]))
 
 
-OPERATIONS = (HttpOperation("GET", "/keys", get, "The names and roles of the keys", answer=Keys),)
+class Sender(msgspec.Struct):
+    name: str
+    role: str
+
+
+async def caller(call: Call[None]) -> Response:
+    found = call.service.caller(call.request)
+    return json_response(Sender(found.name, str(found.role)))
+
+
+OPERATIONS = (
+    HttpOperation("GET", "/keys", get, "The names and roles of the keys", answer=Keys),
+    HttpOperation("GET", "/caller", caller, "The name and the role of the request's key", answer=Sender),
+)

@@ -71,3 +71,21 @@ def test_groups_are_shown_by_node(browser: Browser) -> None:
         "Group 8 moves from node 2 to node 4: 1.0 KiB of 4.0 KiB",
         "Group 16 splits into 16 and 20, which elects its leader",
     ]
+
+
+@pytest.mark.slow
+@pytest.mark.heavy
+def test_the_page_tells_what_is_known_after_nodes_are_killed(browser: Browser) -> None:
+    first, own, third = browser.servers  # type: ignore[attr-defined]
+    states = "return [...document.querySelectorAll('.members .state')].map(one => one.textContent.split(' for')[0])"
+    browser.open("/#/nodes")
+    browser.shows("Survives the failure of 1 node.")
+    first.process.kill()
+    third.process.kill()
+    browser.shows("No leader")
+    browser.open("/#/nodes")
+    browser.wait("its own view", lambda: browser.run(states) == ["not", "yes", "not"])
+    browser.wait("the link", lambda: browser.run("return !document.getElementById('to-nodes').hidden"))
+    own.process.kill()
+    browser.shows("does not answer", "Below is what was known at")
+    assert browser.run(states) == ["not known"] * 3

@@ -116,6 +116,25 @@ class Browser:
         self.press(text, self.keys.ESCAPE)
         self.with_control(self.keys.ENTER)
 
+    def write(self, text: str, cursor: int | None = None) -> None:
+        """Pastes a text over that of the editor, and puts the cursor there; by default all is selected."""
+        self.wait("editor", lambda: self.run("return document.querySelector('.query .editor')"))
+        self.run(
+            """const [text, cursor] = arguments
+            return import("./console/vendor/codemirror.js").then(({EditorView}) => {
+                const {shadowRoot} = document.querySelector(".query .editor")
+                const view = EditorView.findFromDOM(shadowRoot.querySelector(".cm-editor"))
+                view.dispatch({changes: {from: 0, to: view.state.doc.length, insert: text},
+                    selection: {anchor: cursor ?? 0, head: cursor ?? text.length}})
+                view.focus()
+            })""",
+            text,
+            cursor,
+        )
+
+    def shows(self, *texts: str) -> None:
+        self.wait(" and ".join(texts), lambda: all(text in self.text() for text in texts))
+
     def cells(self) -> list[list[str]]:
         return list(
             self.run(
@@ -169,7 +188,9 @@ def double_click(browser: Browser, label: str, within: str = "body", between: Ca
     if browser.driver.name == "firefox":
         ActionChains(browser.driver, 0).double_click(button).perform()
         return
-    box = browser.run("return arguments[0].getBoundingClientRect()", button)
+    box = browser.run(
+        "arguments[0].scrollIntoView({block: 'nearest'}); return arguments[0].getBoundingClientRect()", button
+    )
     place = {"x": box["x"] + box["width"] / 2, "y": box["y"] + box["height"] / 2, "button": "left"}
     for count in (1, 2):
         if count == 2 and between is not None:

@@ -3,6 +3,7 @@
 import {dialog, element} from "./dom.js"
 
 const ROOT = new URL("..", import.meta.url)      // a proxy may have put the server below a path
+const EVENTS = "text/event-stream"
 
 /** The address of a route. */
 export const at = path => new URL(path.slice(1), ROOT)
@@ -45,28 +46,50 @@ export class Failure extends Error {
 }
 
 const KEY = "phantomdb.key"
+const OF_THE_KEY = ["/catalog", "/caller", "/cluster"]      // what the frame of the page shows
 export const key = () => sessionStorage.getItem(KEY)
+export const authorization = () => key() ? {Authorization: `Bearer ${key()}`} : {}
 let asking = null, identity = {}
 
-/** Sets the headers with which later requests run as another role. The catalog stays the key's own. */
+function setKey(text) {
+    if (text) sessionStorage.setItem(KEY, text)
+    else sessionStorage.removeItem(KEY)
+    dispatchEvent(new Event("keychange"))
+}
+
+/** The link that a server prints may end with #key=..., which must stay out of the browser's history. */
+function takeLinkedKey() {
+    const [, text] = /^#key=([!-~]+)$/.exec(location.hash) ?? []
+    if (!text) return false
+    setKey(text)
+    history.replaceState(null, "", location.pathname + location.search)
+    return true
+}
+
+takeLinkedKey()
+addEventListener("hashchange", () => { if (takeLinkedKey()) location.reload() })
+
+/** Sets the headers with which later requests run as another role. */
 export const runAs = headers => { identity = headers }
 
-/** The response to a request; a text or file body is sent unchanged. Throws Failure or AbortError. */
-async function send(method, path, body, signal, accept = "application/json") {
-    const headers = {Accept: accept, ...path !== "/catalog" && identity}, isFile = body instanceof Blob
-    if (body !== undefined) headers["Content-Type"] = isFile ? "application/octet-stream" : "application/json"
-    if (key()) headers.Authorization = `Bearer ${key()}`
-    let response
-    try {
-        response = await fetch(at(path), {method, headers, signal,
-            body: body === undefined || typeof body === "string" || isFile ? body : JSON.stringify(body)})
-    } catch (error) {
-        throw unanswered(error)
-    }
+/** fetch() with the key, which is asked for until the server accepts it. Throws Failure or AbortError. */
+export async function fetchWithKey(address, options) {
+    const sent = key()
+    const response = await fetch(address, {...options, headers: {...options.headers, ...authorization()}})
+        .catch(error => { throw unanswered(error) })
     if (response.status !== 401) return response
-    const refused = headers.Authorization && `Bearer ${key()}` === headers.Authorization
-    await (asking ??= askForKey(refused).finally(() => { asking = null }))
-    return send(method, path, body, signal, accept)
+    const refusal = await response.json().then(answer => (answer.error ?? answer.errors[0]).message).catch(() => "")
+    const reason = sent ? `The server does not accept this key: ${refusal}` : "This server requires a key."
+    if (key() === sent) await (asking ??= askForKey(reason).finally(() => { asking = null }))
+    return fetchWithKey(address, options)
+}
+
+/** The response to a request; a text or file body is sent unchanged. Throws Failure or AbortError. */
+function send(method, path, body, signal, accept = "application/json") {
+    const headers = {Accept: accept, ...!OF_THE_KEY.includes(path) && identity}, isFile = body instanceof Blob
+    if (body !== undefined) headers["Content-Type"] = isFile ? "application/octet-stream" : "application/json"
+    return fetchWithKey(at(path), {method, headers, signal,
+        body: body === undefined || typeof body === "string" || isFile ? body : JSON.stringify(body)})
 }
 
 const unanswered = error => error.name === "AbortError" ? error
@@ -80,6 +103,21 @@ export async function download(path, body, accept) {
 
 /** The answer to a request. Throws Failure or AbortError. */
 export const request = async (method, path, body, signal) => read(await send(method, path, body, signal))
+
+/** Yields the answer to a request, or each one if they come as server-sent events. Throws Failure or AbortError. */
+export async function* answers(method, path, body, signal) {
+    const response = await send(method, path, body, signal, `application/json, ${EVENTS}`)
+    if (!response.headers.get("Content-Type")?.startsWith(EVENTS)) return yield await read(response)
+    const pieces = response.body.pipeThrough(new TextDecoderStream()).getReader()
+    for (let rest = ""; ;) {
+        const {value, done} = await pieces.read().catch(error => { throw unanswered(error) })
+        if (done) return
+        const lines = value.split("\n")
+        lines[0] = rest + lines[0]
+        rest = lines.pop()
+        for (const line of lines) if (/^data: ?\S/.test(line)) yield parse(line.slice("data:".length))
+    }
+}
 
 async function read(response) {
     const text = await response.text().catch(error => { throw unanswered(error) })
@@ -98,15 +136,19 @@ async function read(response) {
 }
 
 /** The key is stored for this tab only. */
-function askForKey(isRefused) {
+function askForKey(reason) {
     return new Promise((resolve, reject) => {
-        const input = element("input", {type: "password", autocomplete: "off", required: true, id: "key"})
-        const form = element("form", {method: "dialog", onsubmit: () => {
-            sessionStorage.setItem(KEY, input.value)
+        const input = element("input", {type: "password", autocomplete: "off", id: "key", placeholder: "empty: none"})
+        const problem = element("p", {class: "problem", role: "alert"})
+        const form = element("form", {method: "dialog", class: "stacked", onsubmit: event => {
+            const text = input.value.trim(), [foreign] = /[^ -~]/u.exec(text) ?? []      // no header could hold it
+            if (foreign) {
+                problem.textContent = `No key has the character “${foreign}”. Copy it again.`
+                return event.preventDefault()
+            }
+            setKey(text)
             resolve()
-        }}, element("label", {for: "key"}, isRefused
-            ? "The server does not accept this key. Enter another one." : "This server requires a key."), input,
-        element("button", {class: "main"}, "Go on"))
+        }}, element("label", {for: "key"}, reason), input, problem, element("button", {class: "main"}, "Go on"))
         const keyDialog = dialog("Key", form)
         const refusal = new Failure({code: "unauthorized", message: "No key given."}, 401)
         keyDialog.addEventListener("close", () => reject(refusal))

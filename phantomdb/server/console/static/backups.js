@@ -2,6 +2,7 @@
 
 import {request} from "./api.js"
 import {announce, button, element} from "./dom.js"
+import {Polling} from "./polling.js"
 
 const LOOK_MS = 2000
 const UNITS = [[86_400, "d"], [3600, "h"], [60, "min"], [1, "s"]]
@@ -17,10 +18,12 @@ const time = seconds => amount(seconds, UNITS)
 const moment = text => `${text.slice(0, 19).replace("T", " ")} UTC`
 
 /** What the state means, and whether it calls for action. */
-function verdict({place, error, age_s: age, changes_s: changes}) {
+function verdict({place, error, loss, age_s: age, changes_s: changes}) {
     if (place === null) return ["No backups are scheduled. phantomdb serve DIR --backup-to FOLDER makes them.", true]
     const last = age === null ? "There is no backup yet." : `The backups had every commit ${time(age)} ago.`
-    return error ? [`${last} The last attempt failed: ${error}`, true] : [last, age > 3 * changes + 60]
+    if (error) return [`The last attempt failed: ${error}. ${last}`, true]
+    if (loss) return [`A failure: ${loss}. A new base was taken; only the times below can be restored.`, true]
+    return [last, age > 3 * changes + 60]
 }
 
 const table = (title, columns, rows) => [element("h2", {}, title), element("table", {},
@@ -33,37 +36,24 @@ export class BackupsPage {
         this.plan = element("p")
         this.now = button("Take a base backup now", () => this.#takeBase(), {hidden: true})
         this.lists = element("div")
-        this.element = element("section", {class: "nodes backups"}, element("div", {},
-            element("h1", {}, "Backups"), this.verdict, this.plan, this.now, this.lists))
+        const content = element("div", {}, this.verdict, this.plan, this.now, this.lists)
+        this.polling = new Polling({content, everyMs: LOOK_MS, read: () => request("GET", "/backups"),
+            fill: state => this.#fill(state)})
+        this.element = element("section", {class: "nodes backups"},
+            element("div", {}, element("h1", {}, "Backups"), this.polling.problem, content))
     }
 
     show() {
-        this.isShown = true
-        this.#look()
+        document.title = "Backups · PhantomDB"
+        this.polling.look()
     }
 
-    leave() {
-        this.isShown = false
-        clearTimeout(this.timer)
-    }
-
-    async #look() {
-        try {
-            this.#fill(await request("GET", "/backups"))
-        } catch (error) {
-            this.#say(error.message, true)
-        }
-        clearTimeout(this.timer)
-        if (this.isShown) this.timer = setTimeout(() => this.#look(), LOOK_MS)
-    }
-
-    #say(text, isBad) {
-        this.verdict.textContent = text
-        this.verdict.classList.toggle("bad", isBad)
-    }
+    leave() { this.polling.end() }
 
     #fill(state) {
-        this.#say(...verdict(state))
+        const [text, isBad] = verdict(state)
+        this.verdict.textContent = text
+        this.verdict.classList.toggle("bad", isBad)
         this.now.hidden = state.place === null
         this.now.disabled = state.is_base_running
         const {place, spans, bases} = state, lists = JSON.stringify([place, spans, bases])
@@ -87,6 +77,6 @@ export class BackupsPage {
         } catch (error) {
             announce(error.message, true)
         }
-        this.#look()
+        await this.polling.look()
     }
 }

@@ -100,7 +100,7 @@ function drawn(host, columns, rows, {kind, x, y}) {
     // Text values and bars are evenly spaced; numbers and times go on a scale.
     const isPlaced = kind !== "bars" && x && (isTime || isNumeric(x.type))
     const points = rows.map((row, at) => ({row, position: isPlaced ? positionOf(row[from], isTime) : at}))
-        .filter(({position}) => position !== null).sort((a, b) => a.place - b.place)
+        .filter(({position}) => position !== null).sort((a, b) => a.position - b.position)
     const lines = points.map(({row, position}) =>
         [position, ...series.map(column => numberOf(row[columns.indexOf(column)]))])
     const label = at => points[at] ? (x ? lineOf(points[at].row[from], x.type) : String(at + 1)) : ""
@@ -148,7 +148,8 @@ function look(kind, label, colour, at, of) {
 
 const positionOf = (value, isTime) => {
     if (!isTime) return numberOf(value)
-    const moment = Date.parse(value)
+    // The axis is in UTC, and shows the times as the table does, whatever the zones of the browser and of the value.
+    const moment = Date.parse(String(value).replace(/(T[\d:.]+)$/, "$1Z"))
     return Number.isNaN(moment) ? null : moment / 1000
 }
 

@@ -18,7 +18,7 @@ export const button = (label, onclick, attributes = {}) =>
 
 /** Mutual exclusion for a button or a form: while the promise of its handler is pending, it takes no other press.
  * It is marked and not disabled, since a disabled button would lose the focus. */
-function oneAtATime(node, handle) {
+export function oneAtATime(node, handle) {
     let isBusy = false
     const mark = state => {
         isBusy = state

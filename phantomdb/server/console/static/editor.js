@@ -5,9 +5,10 @@
 
 import {
     Compartment, EditorState, EditorView, HighlightStyle, PostgreSQL, Prec, acceptCompletion, basicSetup,
-    ensureSyntaxTree, keymap, placeholder, setDiagnostics, sql, syntaxHighlighting, tags,
+    keymap, placeholder, setDiagnostics, sql, syntaxHighlighting, syntaxTree, tags,
 } from "./vendor/codemirror.js"
 import {prefixOf, request} from "./api.js"
+import {quoted} from "./catalog.js"
 
 const LOOK = EditorView.theme({
     "&": {height: "100%", backgroundColor: "var(--paper)", color: "var(--ink)", fontSize: "13.5px"},
@@ -72,25 +73,15 @@ export class Editor {
 
     /** Switches the language. `hint` is shown while the editor is empty. */
     async speak(language, catalog, label, hint = "") {
-        this.speaks = language
         const loading = this.loading = LANGUAGES[language](catalog), support = await loading
         if (this.loading !== loading) return                   // changed again while it was loading
         this.view.dispatch({effects: [this.language.reconfigure(support), this.words.reconfigure(worded(label, hint))]})
     }
 
-    /** What is selected, or the statement at the cursor: {text, from}. */
-    statement() {
-        const {state} = this.view, {from, to, head} = state.selection.main
-        if (from !== to) return {text: state.sliceDoc(from, to), from}
-        let current = null
-        if (this.speaks === "sql") {
-            const tree = ensureSyntaxTree(state, state.doc.length, 200)
-            for (let node = tree?.topNode.firstChild; node; node = node.nextSibling) {
-                if (node.name === "Statement" && (!current || node.from <= head)) current = node
-            }
-        }
-        return current ? {text: state.sliceDoc(current.from, current.to), from: current.from}
-            : {text: this.text, from: 0}
+    /** What is selected, {text, from}; or else all text, with the `cursor` in it. */
+    source() {
+        const {state} = this.view, {from, to} = state.selection.main
+        return from === to ? {text: this.text, from: 0, cursor: from} : {text: state.sliceDoc(from, to), from}
     }
 
     /** Marks the word at `position` in the text; null removes the mark. */
@@ -119,7 +110,8 @@ const LANGUAGES = {
             const named = columns.map(column => ({label: column.name, detail: column.type, type: "property"}))
             ;(schema[within] ??= {})[name] = {self: {label: name, type: "class", detail: "table"}, children: named}
         }
-        return sql({dialect: PostgreSQL, schema, defaultSchema: "public", upperCaseKeywords: true})
+        return [sql({dialect: PostgreSQL, schema, defaultSchema: "public", upperCaseKeywords: true}),
+            PostgreSQL.language.data.of({autocomplete: columnNames(catalog)})]
     },
 
     async documents(catalog) {
@@ -137,6 +129,21 @@ const LANGUAGES = {
             return graphql()                                   // without completion; running says what is wrong
         }
     },
+}
+
+const BEFORE_NO_COLUMN = /((^|;)\s*|\.|\b(from|join|into|update|table)\s+)$/i
+
+/** Completes the columns of the tables that the text names, or else of all. CodeMirror offers them only after a dot. */
+const columnNames = ({relations}) => context => {
+    const {state, pos, explicit} = context, word = context.matchBefore(/[\p{L}\d_]*$/u)
+    if (word.from === word.to && !explicit || /^\d/.test(word.text)
+        || /String|Comment|Quoted/.test(syntaxTree(state).resolveInner(pos, -1).name)
+        || BEFORE_NO_COLUMN.test(state.sliceDoc(Math.max(word.from - 200, 0), word.from))) return null
+    const text = state.doc.toString().toLowerCase()
+    const named = relations.filter(({name}) => text.includes(name.toLowerCase()))
+    const options = (named.length ? named : relations).flatMap(({columns}) => columns.map(({name, type}) =>
+        ({label: name, apply: quoted(name), detail: type, type: "property", boost: 99})))
+    return {from: word.from, options, validFor: /^[\p{L}\d_]*$/u}
 }
 
 const OPERATORS = `$eq $ne $gt $gte $lt $lte $in $nin $exists $regex $elemMatch $and $or $not $set $unset $inc $push

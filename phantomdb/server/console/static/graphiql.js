@@ -1,19 +1,28 @@
 // GraphiQL as it is published, on our server: queries by POST, subscriptions by WebSocket at the same address.
 
-import {key} from "./api.js"
+import {authorization, fetchWithKey} from "./api.js"
+import {Identity, keyButton} from "./identity.js"
 
 const {React, ReactDOM, GraphiQL, graphqlWs} = globalThis
 const url = new URL("graphql", location.href)
 const [, database] = /\/databases\/([^/]+)\/graphql$/.exec(url.pathname) ?? []
-const fetcher = GraphiQL.createFetcher({
-    url: url.href,
-    headers: key() ? {Authorization: `Bearer ${key()}`} : {},
-    wsClient: graphqlWs.createClient({
-        url: url.href.replace(/^http/, "ws"),
-        lazy: true,
-        connectionParams: () => key() ? {Authorization: `Bearer ${key()}`} : {},
-    }),
-})
+const identity = new Identity(() => location.reload())         // the schema and all answers were another role's
+
+/** Each operation has its own headers, and so a subscription its own socket. Those in GraphiQL's editor go first. */
+function fetcher(operation, options) {
+    const headers = Object.fromEntries(new Headers(identity.headers))
+    for (const [name, value] of Object.entries(options?.headers ?? {})) headers[name.toLowerCase()] = value
+    const hasOwnKey = "authorization" in headers
+    return GraphiQL.createFetcher({
+        url: url.href,
+        fetch: hasOwnKey ? undefined : fetchWithKey,
+        wsClient: graphqlWs.createClient({
+            url: url.href.replace(/^http/, "ws"),
+            connectionParams: () => ({...!hasOwnKey && authorization(), ...headers}),
+        }),
+        headers,
+    })(operation, {...options, headers})
+}
 
 const TYPE = "kind name ofType { kind name ofType { kind name ofType { kind name } } }"
 const named = type => type.ofType ? named(type.ofType) : type
@@ -38,9 +47,11 @@ async function firstQuery() {
     }
 }
 
+const controls = [identity.element, keyButton()]
 const first = await firstQuery()
 ReactDOM.createRoot(document.getElementById("graphiql")).render(React.createElement(GraphiQL, {
     fetcher,
     defaultQuery: `# The schema is at the left.\n# Ctrl-Space completes, Ctrl-Enter runs.\n\n${first}`,
-}, React.createElement(GraphiQL.Logo, {}, React.createElement("a", {href: database ? "../../" : "./"},
-    database ? `PhantomDB: ${decodeURIComponent(database)}` : "PhantomDB"))))
+}, React.createElement(GraphiQL.Logo, {}, React.createElement("span", {ref: host => host?.append(...controls)}),
+    React.createElement("a", {href: database ? "../../" : "./"},
+        database ? `PhantomDB: ${decodeURIComponent(database)}` : "PhantomDB"))))

@@ -8,6 +8,7 @@ import {BackupsPage} from "./backups.js"
 import {Catalog, CatalogList, newAddress} from "./catalog.js"
 import {DataPage} from "./data.js"
 import {dialog, element, remembered} from "./dom.js"
+import {keyButton} from "./identity.js"
 import {NewPage} from "./new.js"
 import {nodes, NodesPage} from "./nodes.js"
 import {QueryPage} from "./query.js"
@@ -124,6 +125,13 @@ addEventListener("keydown", event => {
 
 addEventListener("hashchange", route)
 addEventListener("catalogchange", readCatalog)
+document.querySelector(".skip").addEventListener("click", event => {      // its address would be that of a page
+    event.preventDefault()
+    page.focus()
+})
+theme.before(keyButton())
+nodes().then(cluster => cluster.nodes.length > 0, error => error.code === "not_leader")
+    .then(isCluster => { document.getElementById("to-nodes").hidden = !isCluster })
+if (location.hash === "#/nodes") route()                       // without a leader, the catalog is long in failing
 await list.reload()
-nodes().then(cluster => { document.getElementById("to-nodes").hidden = !cluster.nodes.length }, () => {})
 route()

@@ -3,6 +3,7 @@
 import {request} from "./api.js"
 import {announce, button, element} from "./dom.js"
 import {GroupsView} from "./groups.js"
+import {Polling} from "./polling.js"
 
 const LOOK_MS = 1000
 const COLUMNS = ["Node", "Address", "Role", "Answers", "Behind", "Data", ""]
@@ -49,29 +50,22 @@ export class NodesPage {
         this.table = element("table", {class: "members"}, element("thead", {}, element("tr", {}, COLUMNS.map(name =>
             element("th", {scope: "col"}, name || element("span", {class: "unseen"}, "Action"))))), this.body)
         this.groups = new GroupsView()
-        this.content = element("div", {}, element("h1", {}, "Nodes"), this.verdict, this.table, this.groups.element)
-        this.element = element("section", {class: "nodes"}, this.content)
+        const content = element("div", {}, this.verdict, this.table, this.groups.element)
+        this.polling = new Polling({content, everyMs: LOOK_MS, read: nodes, fill: cluster => this.#fill(cluster),
+            age: () => {
+                for (const state of this.body.querySelectorAll(".state")) state.textContent = "not known"
+                for (const choice of this.body.querySelectorAll("button")) choice.disabled = true
+            }})
+        this.element = element("section", {class: "nodes"},
+            element("div", {}, element("h1", {}, "Nodes"), this.polling.problem, content))
     }
 
     show() {
-        this.isShown = true
-        this.#look()
+        document.title = "Nodes · PhantomDB"
+        this.polling.look()
     }
 
-    leave() {
-        this.isShown = false
-        clearTimeout(this.timer)
-    }
-
-    async #look() {
-        clearTimeout(this.timer)
-        try {
-            this.#fill(await nodes())
-        } catch (error) {
-            this.#say(error.message, true)
-        }
-        if (this.isShown) this.timer = setTimeout(() => this.#look(), LOOK_MS)
-    }
+    leave() { this.polling.end() }
 
     /** Writes only a change, because screen readers announce each write. */
     #say(text, isBad) {
@@ -100,7 +94,7 @@ export class NodesPage {
             row.querySelector(".lag").textContent = behind(node)
             row.querySelector(".compared").textContent = data(node)
             for (const choice of row.querySelectorAll("button")) {
-                choice.disabled = !node.is_alive || node.problem === "differs" || this.isBusy
+                choice.disabled = !node.is_alive || node.problem === "differs" || cluster.survives === null
             }
         })
     }
@@ -118,14 +112,12 @@ export class NodesPage {
     }
 
     async #handOver(node) {
-        this.isBusy = true
         try {
             const {leader} = await request("POST", "/cluster/transfer", {node})
             announce(`Node ${leader} leads.`)
         } catch (error) {
             announce(error.message, true)
         }
-        this.isBusy = false
-        this.#look()
+        await this.polling.look()
     }
 }

@@ -1,7 +1,7 @@
 // The console of an installation without its libraries: a query from a plain field, and its answer.
 
 import {prefixOf, request, runSql} from "./api.js"
-import {element} from "./dom.js"
+import {element, oneAtATime} from "./dom.js"
 import {textOf} from "./values.js"
 
 const ROWS = 1000
@@ -17,12 +17,12 @@ async function answerTo({text, language, database}) {
         element("table", {}, line("th", columns.map(column => column.name)), rows.map(row => line("td", row)))]
 }
 
-form.addEventListener("submit", async event => {
+form.addEventListener("submit", oneAtATime(form, async event => {
     event.preventDefault()
     output.replaceChildren("Running…")
     output.replaceChildren(...await answerTo(Object.fromEntries(new FormData(form)))
         .catch(error => [element("p", {class: "error"}, error.message)]))
-})
+}))
 form.addEventListener("keydown", event => {
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) form.requestSubmit()
 })

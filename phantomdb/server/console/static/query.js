@@ -3,13 +3,14 @@
 // The address holds the statement whose answer is shown, so Back, Reload and a shared link show the same. The statement
 // is then run again, but read-only; one that would write waits for "Run".
 
-import {Failure, onlyReading, pageRoute, prefixOf, request, runSql} from "./api.js"
+import {runAs} from "./api.js"
 import {databaseChooser} from "./catalog.js"
 import {announce, button, dialog, element, remembered} from "./dom.js"
 import {Editor} from "./editor.js"
 import {Identity} from "./identity.js"
+import {RUN, locate, unitsIn} from "./languages.js"
 import {overview} from "./overview.js"
-import {asRows, showAnswer} from "./results.js"
+import {showAnswer} from "./results.js"
 
 const HINTS = {
     sql: "SELECT …",
@@ -17,11 +18,11 @@ const HINTS = {
     graphql: "{ … }",
 }
 const LABELS = {sql: "SQL", documents: "Documents", graphql: "GraphQL"}
-const PAGE = 1000                    // rows of an answer; more come when one scrolls to them
 const REMEMBERED_MAX = 200
 const ADDRESS_MAX = 8000             // characters; longer statements stay in this browser
 const VIEW = ["view", "kind", "across", "up"]      // of the answer: a tab, and what a chart shows
 const PATIENCE_MS = 150              // after this, an animation shows that the query is running
+const UNCERTAIN = "The server was told to stop. If a change was complete by then, it is committed: check the data."
 
 export class QueryPage {
     constructor(catalog) {
@@ -30,19 +31,23 @@ export class QueryPage {
         this.chooser = element("span", {class: "choice"})
         this.texts = remembered.get("texts", {})
         this.editor = new Editor({label: "Query", onChange: text => this.#keep(text), keys: [
-            {key: "Mod-Enter", run: () => { this.run(); return true }},
-            {key: "Shift-Mod-Enter", run: () => { this.run({plans: true}); return true }}]})
+            {key: "Mod-Enter", run: () => { this.runs.click(); return true }},
+            {key: "Shift-Mod-Enter", run: () => { this.plans.click(); return true }}]})
         this.languages = element("fieldset", {class: "switch"}, element("legend", {class: "unseen"}, "Language"),
             Object.entries(LABELS).map(([name, label]) => element("label", {}, element("input", {type: "radio",
                 name: "language", value: name, onchange: () => this.speak(name)}), label)))
-        this.runs = button("Run", () => this.running ? this.running.abort() : this.run(),
-            {class: "main", title: "Ctrl-Enter"})
-        this.plans = button("Plan", () => this.run({plans: true}), {title: "Ctrl-Shift-Enter"})
+        this.runs = element("button", {class: "main", title: "Ctrl-Enter"}, "Run")
+        this.plans = element("button", {title: "Ctrl-Shift-Enter"}, "Plan")
+        this.stops = button("Stop", () => this.running?.abort(), {disabled: true})
+        const actions = element("form", {class: "choice", onsubmit: event => {
+            event.preventDefault()
+            return this.run({plans: event.submitter === this.plans})
+        }}, this.runs, this.plans, this.stops)
         this.problem = element("p", {class: "problem", role: "alert"})
         this.answer = element("div", {class: "answers"})
         this.upper = element("div", {class: "upper"}, this.editor.element, this.problem)
-        this.identity = new Identity()
-        const bar = element("div", {class: "bar"}, this.languages, this.runs, this.plans,
+        this.identity = new Identity(() => this.#runAgain())
+        const bar = element("div", {class: "bar"}, this.languages, actions,
             button("History", () => this.history(), {title: "Alt-H"}), this.identity.element, this.chooser)
         this.element = element("div", {class: "query"}, element("h1", {class: "unseen"}, "Query"), bar, this.upper,
             divider(this.upper), this.answer)
@@ -50,10 +55,10 @@ export class QueryPage {
         this.speak(remembered.get("language", "sql"))
     }
 
-    leave() { this.identity.apply(false) }
+    leave() { runAs({}) }
 
     show(search) {
-        this.identity.apply(true)
+        runAs(this.identity.headers)
         document.title = "Query · PhantomDB"
         this.editor.focus()
         const parameters = new URLSearchParams(search)
@@ -69,15 +74,29 @@ export class QueryPage {
             if (this.editor.text.trim()) note(language, this.editor.text)
             this.editor.text = text
         }
-        this.run({plans: parameters.has("plan"), onlyReads: true, text})
+        this.run({plans: parameters.has("plan"), isUnasked: true, text})
     }
 
-    /** Changes the database. The answer goes, since it would pass for one of the new database. */
     #use(database) {
         if (database === this.database) return
+        Object.assign(this, {database, asked: undefined, shown: `?${new URLSearchParams({database})}`})
+        this.#dropAnswer()
+    }
+
+    /** Shows what the last statement gives with the chosen role. */
+    #runAgain() {
+        runAs(this.identity.headers)
+        this.#dropAnswer()
+        if (this.asked?.language === this.language) this.run({...this.asked, isUnasked: true})
+    }
+
+    /** The answer would pass for one of the new database or role. */
+    #dropAnswer() {
         this.running?.abort()
-        Object.assign(this, {database, hasAnswer: false, shown: `?${new URLSearchParams({database})}`})
+        this.running = null
+        this.hasAnswer = false
         this.answer.classList.remove("past")
+        this.answer.replaceChildren()
         this.#clear()
         this.learn()
     }
@@ -116,7 +135,7 @@ export class QueryPage {
             this.answer.replaceChildren(overview(this.catalog, this.database, (language, text) => {
                 this.speak(language)
                 this.editor.text = text
-                this.run({text})
+                return this.run({text})
             }))
         }
     }
@@ -133,31 +152,50 @@ export class QueryPage {
         this.editor.mark(null)
     }
 
-    /** Runs `text`, which comes from the address, or else the statement at the cursor. */
-    async run({plans = false, onlyReads = false, text: linked} = {}) {
+    /** Runs `text`, or else what is selected, or the statement at the cursor. `isUnasked`: it may change nothing.
+     * Resolves with the first answer, since a subscription has no last one. */
+    run(options) {
+        return new Promise(answered => this.#run(options, answered).finally(answered))
+    }
+
+    async #run({plans = false, isUnasked = false, text}, answered) {
+        const {language, database, catalog} = this
+        if (plans && language !== "sql") return
         this.running?.abort()
-        const {text, from} = linked === undefined ? this.editor.statement()
-            : {text: linked, from: Math.max(this.editor.text.indexOf(linked), 0)}
-        if (!text.trim() || plans && this.language !== "sql") return
-        const running = this.running = new AbortController()
-        this.#clear()
-        this.runs.textContent = "Stop"
+        const running = this.running = new AbortController(), {signal} = running
         const late = setTimeout(() => this.element.classList.add("waiting"), PATIENCE_MS)
-        note(this.language, text)
-        this.#address(text, plans)
-        const {signal} = running, show = answer => { if (!signal.aborted) this.#show(answer) }
+        let source = text === undefined ? this.editor.source()
+            : {text, from: Math.max(this.editor.text.indexOf(text), 0)}
+        let mayWrite = false, isAnswered = false
+        this.#clear()
+        this.stops.disabled = false
         try {
-            const answer = await RUN[this.language](text, {plans, onlyReads, signal, show,
-                catalog: this.catalog, database: this.database, role: this.identity.role})
-            if (answer) show(answer)
+            source = await locate(language, source, database, signal)
+            if (!source.text.trim()) return
+            this.asked = {language, text: source.text, plans}
+            note(language, source.text)
+            if (!isUnasked) this.#address(source.text, plans)
+            await RUN[language](source, {plans, isUnasked, signal, catalog, database,
+                mayWrite: () => { mayWrite = true },
+                show: answer => {
+                    isAnswered = true
+                    if (this.running === running) this.#show(answer)
+                    answered()
+                }})
         } catch (error) {
-            if (error.name === "AbortError") announce("Stopped")
-            else this.#fail(error, text, from)
+            const isStopped = error.name === "AbortError", isUncertain = isStopped && mayWrite && !isAnswered
+            if (this.running !== running) {
+                if (isUncertain) announce(UNCERTAIN, true)
+            } else if (isStopped && !isUncertain) {
+                announce("Stopped")
+                this.answer.classList.add("past")
+            } else this.#fail(isStopped ? new Error(UNCERTAIN) : error, source)
         } finally {
             clearTimeout(late)
-            if (this.running === running) {
-                this.running = null
-                this.runs.textContent = "Run"
+            if (mayWrite && language !== "graphql") dispatchEvent(new Event("catalogchange"))
+            if (this.running === running) this.running = null
+            if (!this.running) {
+                this.stops.disabled = true
                 this.element.classList.remove("waiting")
             }
         }
@@ -171,13 +209,12 @@ export class QueryPage {
         }))
         this.answer.classList.remove("past")
         if (answer.problem) this.problem.textContent = answer.problem
-        if (/^(create|alter|drop|truncate)/i.test(answer.tag ?? "")) dispatchEvent(new Event("catalogchange"))
     }
 
-    #fail(error, text, from) {
+    #fail(error, {text, from}) {
         this.problem.textContent = error.message
-        this.answer.classList.add("past")                      // of the query before
-        if (error.position) this.editor.mark(from + unitsBefore(text, error.position), error.message)
+        this.answer.classList.add("past")
+        if (error.position) this.editor.mark(from + unitsIn(text, error.position - 1), error.message)
     }
 
     history() {
@@ -203,118 +240,9 @@ export class QueryPage {
     }
 }
 
-/** The server counts characters from 1; JavaScript counts units of UTF-16. */
-const unitsBefore = (text, position) => [...text].slice(0, position - 1).join("").length
-
 function note(language, text) {
     const others = remembered.get("history", []).filter(entry => entry[0] !== language || entry[1] !== text)
     remembered.set("history", [[language, text], ...others].slice(0, REMEMBERED_MAX))
-}
-
-// ---------------------------------------------------------------- one function for each language: text to answer
-
-const WAITS = "This changes something, so it waits for Run."
-const READS = /^\s*(select|with|values|table)\b/i, WRITES = /\b(insert|update|delete|merge)\b/i
-const isRead = text => READS.test(text) && !WRITES.test(text) && !/;\s*\S/.test(text)      // and a single statement
-
-const RUN = {
-    async sql(text, {database, plans, onlyReads, signal}) {
-        if (onlyReads && !isRead(text)) throw new Error(WAITS)
-        if (plans) return explained(text, database, onlyReads, signal)
-        const answer = await runSql(text, {database, limit: PAGE, onlyReads, signal})
-        return paged({columns: answer.columns, rows: answer.rows, count: answer.row_count, timeMs: answer.time_ms,
-            tag: answer.tag, note: answer.notices?.join(" · "),
-            file: isRead(text) && {path: `${prefixOf(database)}/sql`, body: {sql: onlyReading(text)}}},
-        answer.next, page => page.rows)
-    },
-
-    async documents(text, {database, onlyReads, signal, catalog}) {
-        const {readQuery, isReading} = await import("./documents.js")
-        const query = readQuery(text), {body, collection, method} = query, path = prefixOf(database) + query.path
-        if (onlyReads && !isReading(query)) throw new Error(WAITS)
-        const started = performance.now()
-        const answer = await request("POST", path, body, signal)
-        const timeMs = performance.now() - started
-        const results = answer.documents ?? (answer.document ? [answer.document] : null)
-        if (!results) return {document: answer, timeMs, tag: method}
-        const fields = method.startsWith("find") && !body.projection
-            ? catalog.find(database, "public", collection)?.columns : []
-        const {columns, rows} = asRows(results, fields)
-        const file = answer.documents && isReading(query) && {path, body}
-        return paged({columns, rows, timeMs, document: results, file}, answer.next, ({documents}) => {
-            results.push(...documents)
-            return documents.map(one => columns.map(({name}) => one[name]))
-        })
-    },
-
-    async graphql(text, {database, onlyReads, signal, show, role}) {
-        if (onlyReads && /\bmutation\b/.test(text)) throw new Error(WAITS)
-        if (/^\s*subscription\b/.test(text)) {                 // until "Stop"
-            if (role) throw new Error("A subscription cannot run as another role. Try it as a query.")
-            const {subscribe} = await import("./live.js")
-            const stopped = new Promise((_resolve, reject) => signal.addEventListener("abort",
-                () => reject(new DOMException("", "AbortError"))))
-            return Promise.race([stopped, subscribe(database, text, {}, result => show(graphqlAnswer(result)), signal)])
-        }
-        const started = performance.now()
-        const answer = await request("POST", `${prefixOf(database)}/graphql`, {query: text}, signal)
-        const [error] = answer.errors ?? []
-        if (error && !answer.data) throw new Failure({...error, position: positionOf(text, error.locations?.[0])}, 200)
-        return graphqlAnswer(answer, performance.now() - started)
-    },
-}
-
-function graphqlAnswer(answer, timeMs) {
-    const list = firstList(answer.data)
-    return {...list ? asRows(list) : {}, timeMs, document: answer, problem: answer.errors?.[0].message, tag: "Answered"}
-}
-
-/** From line and column to a position, all from 1. */
-function positionOf(text, location) {
-    if (!location) return null
-    return text.split("\n").slice(0, location.line - 1)
-        .reduce((sum, line) => sum + [...line].length + 1, location.column)
-}
-
-/** An answer whose further pages are at `next`; `read` gives their rows. */
-function paged(answer, next, read) {
-    if (next) {
-        answer.more = async () => {
-            const page = await request("GET", pageRoute(next))
-            next = page.next
-            if (!next) delete answer.more
-            return read(page)
-        }
-    }
-    return answer
-}
-
-const isObject = value => value !== null && typeof value === "object" && !Array.isArray(value)
-
-/** The part of an answer to show as a table: its first list of objects, or the nodes of a connection. */
-function firstList(value) {
-    if (Array.isArray(value)) return value.length && value.every(isObject) ? value.map(item => item.node ?? item) : null
-    if (!isObject(value)) return null
-    for (const item of Object.values(value)) {
-        const list = firstList(item)
-        if (list) return list
-    }
-    return null
-}
-
-/** A statement that changes something is planned, and not run. */
-async function explained(text, database, onlyReads, signal) {
-    const runs = isRead(text)
-    const before = runs ? "EXPLAIN (ANALYZE, FORMAT JSON) " : "EXPLAIN (FORMAT JSON) "
-    try {
-        const answer = await runSql(before + text, {database, onlyReads, signal})
-        const [[value]] = answer.rows
-        const [plan] = typeof value === "string" ? JSON.parse(value) : value
-        return {plan, timeMs: answer.time_ms, note: runs ? undefined : "planned, not run", document: plan}
-    } catch (error) {
-        if (error.position) error.position = Math.max(error.position - before.length, 1)
-        throw error
-    }
 }
 
 // ---------------------------------------------------------------- the line between editor and answer

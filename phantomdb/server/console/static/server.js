@@ -7,6 +7,7 @@ import {access, accessAddress} from "./access.js"
 import {pageRoute, request, runSql} from "./api.js"
 import {fullName} from "./catalog.js"
 import {announce, button, confirmed, dialog, element} from "./dom.js"
+import {Polling} from "./polling.js"
 import {titledTable} from "./tables.js"
 
 const AGAIN_MS = 2_000
@@ -139,38 +140,24 @@ const SECTIONS = {
 
 export class ServerPage {
     constructor(catalog, name, subject) {
-        this.catalog = catalog
-        this.subject = subject
-        this.section = Object.hasOwn(SECTIONS, name) ? SECTIONS[name] : SECTIONS.activity
-        this.problem = element("p", {class: "problem", role: "alert"})
-        this.content = element("div", {class: "structure", tabindex: 0, role: "region", "aria-label": "Figures"})
-        this.element = element("div", {class: "server"}, element("h1", {class: "unseen"}, this.section.label),
+        const section = Object.hasOwn(SECTIONS, name) ? SECTIONS[name] : SECTIONS.activity
+        const content = element("div", {class: "structure", tabindex: 0, role: "region", "aria-label": "Figures"})
+        this.polling = new Polling({content, everyMs: section.isLive && AGAIN_MS,
+            read: () => section.read((text, done) => this.#act(text, done), subject, catalog),
+            fill: parts => {
+                const focused = content.contains(document.activeElement) && document.activeElement.ariaLabel
+                content.replaceChildren(...parts.flat())
+                for (const one of content.querySelectorAll("button")) if (one.ariaLabel === focused) one.focus()
+            }})
+        this.element = element("div", {class: "server"}, element("h1", {class: "unseen"}, section.label),
             element("nav", {class: "bar", "aria-label": "Server"}, Object.entries(SECTIONS).map(([path, one]) =>
-                element("a", {href: `#/server/${path}`, "aria-current": one === this.section && "page"}, one.label))),
-            this.problem, this.content)
-        document.title = `${this.section.label} · PhantomDB`
-        this.#read()
+                element("a", {href: `#/server/${path}`, "aria-current": one === section && "page"}, one.label))),
+            this.polling.problem, content)
+        document.title = `${section.label} · PhantomDB`
+        this.polling.look()
     }
 
-    leave() {
-        this.isLeft = true
-        clearTimeout(this.timer)
-    }
-
-    async #read() {
-        try {
-            const parts = await this.section.read((text, done) => this.#act(text, done), this.subject, this.catalog)
-            const focused = this.content.contains(document.activeElement) && document.activeElement.ariaLabel
-            this.content.replaceChildren(...parts.flat())
-            this.problem.textContent = ""
-            for (const one of this.content.querySelectorAll("button")) if (one.ariaLabel === focused) one.focus()
-        } catch (error) {
-            this.problem.textContent = error.message
-            if (error.status === 401) return                   // or it would ask for the key again and again
-        }
-        clearTimeout(this.timer)
-        if (this.section.isLive && !this.isLeft) this.timer = setTimeout(() => this.#read(), AGAIN_MS)
-    }
+    leave() { this.polling.end() }
 
     async #act(text, done) {
         try {
@@ -179,6 +166,6 @@ export class ServerPage {
         } catch (error) {
             announce(error.message, true)
         }
-        this.#read()
+        this.polling.look()
     }
 }
