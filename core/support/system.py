@@ -9,7 +9,6 @@ from __future__ import annotations
 import errno
 import fcntl
 import os
-import struct
 import sys
 import threading
 import time
@@ -19,9 +18,6 @@ from typing import IO
 IS_PORTABLE = sys.platform != "linux" or os.environ.get("PHANTOMDB_PORTABLE") == "1"
 DESCRIPTORS = "/proc/self/fd/"  # on Linux, a path for each open file
 _TEMPORARY = ".phantomdb-temporary"
-# <linux/sock_diag.h>: nlmsghdr and inet_diag_req_v2; then the type, state, user and inode of the answer
-_NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST, _TCP_LISTEN, _ANY = 4, 20, 1, 10, 0xFFFFFFFF
-_DIAG_REQUEST, _DIAG_ANSWER = struct.Struct("=IHH8xBB2xI2s2s16s16s4xII"), struct.Struct("=4xH11xB62xII")
 
 
 def sync(descriptor: int) -> None:
@@ -64,25 +60,6 @@ def own_clock() -> Callable[[], float]:
         return time.process_time
     clock = time.pthread_getcpuclockid(threading.get_ident())
     return lambda: time.clock_gettime(clock)
-
-
-def socket_owner(address: tuple[str, int], peer: tuple[str, int]) -> int | None:
-    """The user whose process has the TCP socket at `address` that is connected to `peer`, by sock_diag(7). None if no
-    process has one, or the system does not tell. The hosts are numeric. There is no twin: other systems never tell."""
-    import socket
-
-    family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
-    try:
-        hosts = socket.inet_pton(family, address[0]), socket.inet_pton(family, peer[0])
-        ports = address[1].to_bytes(2), peer[1].to_bytes(2)
-        head = _DIAG_REQUEST.size, _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST, family, socket.IPPROTO_TCP, _ANY
-        with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, _NETLINK_SOCK_DIAG) as kernel:
-            kernel.send(_DIAG_REQUEST.pack(*head, *ports, *hosts, _ANY, _ANY))
-            kind, state, user, inode = _DIAG_ANSWER.unpack_from(kernel.recv(4096, socket.MSG_DONTWAIT))
-    except (AttributeError, OSError, OverflowError, struct.error):
-        return None
-    # A socket that was closed has no inode, and passes for root's. Without a connection the kernel offers a listener.
-    return user if kind == _SOCK_DIAG_BY_FAMILY and inode and state != _TCP_LISTEN else None
 
 
 def temporary_file(folder: str | None) -> IO[bytes]:

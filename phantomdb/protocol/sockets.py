@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
+import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -17,6 +18,9 @@ ATTACH_GREETING = b"phantomdb attach\n"  # the first bytes of a worker (phantomd
 NO_SIGNAL = getattr(socket, "MSG_NOSIGNAL", 0)  # against SIGPIPE, in a program that does not ignore it
 UCRED_BYTES = 12  # Linux: struct ucred
 SOL_LOCAL, LOCAL_PEERCRED, XUCRED_BYTES = 0, 1, 76  # macOS: <sys/un.h>, struct xucred
+# <linux/sock_diag.h>: nlmsghdr and inet_diag_req_v2; then the type, state, user and inode of the answer
+_NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST, _TCP_LISTEN, _ANY = 4, 20, 1, 10, 0xFFFFFFFF
+_DIAG_REQUEST, _DIAG_ANSWER = struct.Struct("=IHH8xBB2xI2s2s16s16s4xII"), struct.Struct("=4xH11xB62xII")
 
 Address = tuple[str, int] | str  # or the path of a Unix socket
 
@@ -50,6 +54,23 @@ def peer_user(connection: socket.socket) -> int:
     else:
         credentials = connection.getsockopt(SOL_LOCAL, LOCAL_PEERCRED, XUCRED_BYTES)
     return int.from_bytes(credentials[4:8], "little")  # the second field of both structures
+
+
+def socket_owner(address: tuple[str, int], peer: tuple[str, int]) -> int | None:
+    """The user whose process has the TCP socket at `address` that is connected to `peer`, by sock_diag(7). None if no
+    process has one, or the system does not tell. The hosts are numeric."""
+    family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
+    try:
+        hosts = socket.inet_pton(family, address[0]), socket.inet_pton(family, peer[0])
+        ports = address[1].to_bytes(2), peer[1].to_bytes(2)
+        head = _DIAG_REQUEST.size, _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST, family, socket.IPPROTO_TCP, _ANY
+        with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, _NETLINK_SOCK_DIAG) as kernel:
+            kernel.send(_DIAG_REQUEST.pack(*head, *ports, *hosts, _ANY, _ANY))
+            kind, state, user, inode = _DIAG_ANSWER.unpack_from(kernel.recv(4096, socket.MSG_DONTWAIT))
+    except (AttributeError, OSError, OverflowError, struct.error):
+        return None
+    # A socket that was closed has no inode, and passes for root's. Without a connection the kernel offers a listener.
+    return user if kind == _SOCK_DIAG_BY_FAMILY and inode and state != _TCP_LISTEN else None
 
 
 @contextmanager

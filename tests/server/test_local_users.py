@@ -13,7 +13,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.roles import Role
-from phantomdb.core.support import system
+from phantomdb.protocol import sockets
 from phantomdb.server import application, keys
 from phantomdb.server.admission import local
 from phantomdb.server.node.gate import SECRET_FILE, secret_of
@@ -27,7 +27,7 @@ NOBODY = 65534
 REFUSED = "unauthorized", "forbidden"
 JSON = {"content-type": "application/json"}
 UNKNOWN_KEY = f"phantom_0123abcd_{'x' * 43}"
-WITHOUT_IDENTIFICATION = "from phantomdb.core.support import system\nsystem.socket_owner = lambda *_: None"
+WITHOUT_IDENTIFICATION = "from phantomdb.protocol import sockets\nsockets.socket_owner = lambda *_: None"
 every_protocol = pytest.mark.parametrize("kind", CLIENTS)
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a socket to somebody else")
 
@@ -38,7 +38,7 @@ def owner_is(monkeypatch):
 
     def pretend(user):
         assert local.can_identify_users()
-        monkeypatch.setattr(system, "socket_owner", lambda *_: user)
+        monkeypatch.setattr(sockets, "socket_owner", lambda *_: user)
         if user is None:
             local.can_identify_users.cache_clear()
 
@@ -68,8 +68,8 @@ def test_the_system_names_the_owner_of_an_open_connection_only(host):
         with socket.create_connection(server) as connection:
             client = connection.getsockname()
             assert local.is_own_user(client, server)
-        assert system.socket_owner(client[:2], server) is None, "a closed socket passes for root's"
-        assert system.socket_owner(server, (host, 1)) is None, "a listener is no connection"
+        assert sockets.socket_owner(client[:2], server) is None, "a closed socket passes for root's"
+        assert sockets.socket_owner(server, (host, 1)) is None, "a listener is no connection"
 
 
 @pytest.mark.slow

@@ -18,9 +18,8 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.access.roles import ADMINS
 from phantomdb.core.roles import BUILT_IN, OWNER
-from phantomdb.core.support import system
+from phantomdb.protocol import sockets
 from phantomdb.protocol.errors import Unauthorized
-from phantomdb.protocol.sockets import LOOPBACK
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.storage import CatalogCache
@@ -30,13 +29,16 @@ SECRET_BYTES = 16
 
 def is_own_user(client: Sequence[Any], server: Sequence[Any]) -> bool:
     """Whether the connection between these two socket addresses was opened by the user of this process."""
-    return system.socket_owner((client[0], client[1]), (server[0], server[1])) == os.geteuid()
+    return sockets.socket_owner((client[0], client[1]), (server[0], server[1])) == os.geteuid()
 
 
 @cache
 def can_identify_users() -> bool:
     """Whether is_own_user() works on this system. Some kernels and sandboxes of Linux lack the interface, too."""
-    with socket.create_server((LOOPBACK, 0)) as server, socket.create_connection(server.getsockname()) as client:
+    with (
+        socket.create_server((sockets.LOOPBACK, 0)) as server,
+        socket.create_connection(server.getsockname()) as client,
+    ):
         return is_own_user(client.getsockname(), server.getsockname())
 
 
