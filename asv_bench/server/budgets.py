@@ -104,7 +104,9 @@ def server_of(top: Path) -> Iterator[tuple[int, str]]:
     """(process id, address) of a server over a new copy of the database."""
     shutil.rmtree(top / "served", ignore_errors=True)
     shutil.copytree(top / "db", top / "served")
-    with running(serve_command(top / "served", f"--jwt-keys={top / 'jwk'}")) as process:
+    with running(
+        serve_command(top / "served", f"--jwt-keys={top / 'jwk'}", "--user-route=graphql,collections")
+    ) as process:
         try:
             yield process.pid, next_url(process)
         finally:

@@ -7,18 +7,20 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Hashable, Iterable
-from functools import partial
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING
 
+import msgspec
 from graphql import GraphQLError
 
 from phantomdb.core.access.rights import Rights, rights_of
 from phantomdb.core.catalog.objects import Table
+from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.query.engine import Inherited, QueryEngine
 from phantomdb.core.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, NOT_PERSISTED, RequestError
-from phantomdb.frontends.graphql.fields.resolvers import Resolver
+from phantomdb.frontends.graphql.fields.resolvers import RUN, Resolver
 from phantomdb.frontends.graphql.lifting import DocumentLifter, LiftedDocument
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.operations import Operation, Request, read_operations
@@ -33,6 +35,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
+SCHEMAS = "request.graphql.schemas"  # a setting by which a remote session closes all other schemas to its GraphQL
 CACHED_TEXTS = 1000  # documents of one schema; texts by their hash
 CACHED_CHARACTERS = 100_000  # of a document; longer ones are not cached: their syntax trees are large
 CACHED_BYTES = 256 << 20  # that the documents of one schema may take, by estimate; then all are forgotten
@@ -196,7 +199,17 @@ class GraphqlCache(Inherited):
 
 
 def _audience(session: Session, limits: Limits) -> Audience:
-    identity = session.identity
-    return Audience(
-        session.name, identity.role, session.search_path, limits, identity.exposed_schemas, session.engine.functions
-    )
+    schemas = session.identity.exposed_schemas
+    if RUN.get(None) is not None:  # the text is not the user's, but that of a field's code
+        schemas = None
+    elif schemas is None and (setting := session.settings.values.get(SCHEMAS)):
+        schemas = _schemas_in(setting)
+    return Audience(session.name, session.identity.role, session.search_path, limits, schemas, session.engine.functions)
+
+
+@lru_cache(maxsize=64)
+def _schemas_in(setting: str) -> frozenset[str]:
+    try:
+        return msgspec.json.decode(setting, type=frozenset[str])
+    except msgspec.DecodeError as error:
+        raise InvalidParameterValue(f"{SCHEMAS} must be a JSON array of names: {error}") from None

@@ -62,20 +62,29 @@ class StoredOperations:
         if not may_parse or len(text) > GROWTH_MAX * self._longest:
             return False
         try:
-            operations = _canonical(parse(text, no_location=True))
+            document = parse(text, no_location=True)
+            is_stored = _is_all_used(document) and self._canonical.issuperset(_canonical(document))
         except (GraphQLError, RecursionError):
             return False
-        return bool(operations) and self._canonical.issuperset(operations) and self._rewritten.put(text, True)
+        return is_stored and self._rewritten.put(text, True)
 
 
 class _WithoutTypename(Visitor):
     def enter_field(self, node: FieldNode, *_: object) -> object:
-        return REMOVE if node.name.value == "__typename" and node.alias is None else None
+        is_bare = not (node.alias or node.arguments or node.directives or node.selection_set)
+        return REMOVE if is_bare and node.name.value == "__typename" else None
+
+
+def _is_all_used(document: DocumentNode) -> bool:
+    """Whether each definition is part of a canonical text. Any other would be validated although it is not stored, and
+    the errors of that tell of the schema."""
+    used = {id(node) for one in separate_operations(document).values() for node in one.definitions}
+    names = [node.name.value for node in document.definitions if isinstance(node, FragmentDefinitionNode)]
+    return len(used) == len(document.definitions) and len(set(names)) == len(names)
 
 
 def _canonical(document: DocumentNode) -> list[str]:
-    """A text for each operation: itself, then its fragments by name. Of definitions that share a name only one counts
-    here; validation refuses such a document."""
+    """A text for each operation: itself, then its fragments by name."""
     return [
         "\n".join(
             map(

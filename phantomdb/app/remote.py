@@ -27,6 +27,7 @@ from phantomdb.core.functions.text.quoting import quote_literal
 from phantomdb.core.python_functions.context import Context, Parameters
 from phantomdb.core.roles import CLAIMS, Role
 from phantomdb.core.tables.subscription import Subscription
+from phantomdb.frontends.graphql.cache import SCHEMAS
 from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError
 from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSession, GraphqlSubscription
 from phantomdb.frontends.graphql.limits import LIMITS
@@ -45,7 +46,7 @@ if TYPE_CHECKING:
     from phantomdb.server.options import ServerOptions
 
 T = TypeVar("T")
-_NEED_THE_ENGINE = "backup_to", "jwt_role_claim", "request_memory_bytes", "traces", "user_schema"
+_NEED_THE_ENGINE = "backup_to", "jwt_role_claim", "request_memory_bytes", "traces"
 log = logging.getLogger("phantomdb.app")
 
 
@@ -147,14 +148,17 @@ class _ForwardingSession(GraphqlSession):
         except RequestError as error:
             return _failure(error.errors)
         role = self.session.identity.role
-        limits = msgspec.json.encode(replace(self.limits, persisted_only=False)).decode()
+        settings: dict[str, object] = {LIMITS: replace(self.limits, persisted_only=False)}
+        if (schemas := self.session.identity.exposed_schemas) is not None:
+            settings[SCHEMAS] = sorted(schemas)
+        texts = {name: quote_literal(msgspec.json.encode(value).decode()) for name, value in settings.items()}
         with ExitStack() as stack:
             remote = stack.enter_context(
                 self._database.session(
                     role=None if role is Role.ADMIN else role, claims=self.session.settings.values.get(CLAIMS)
                 )
             )
-            remote.sql(f"SET {LIMITS} = {quote_literal(limits)}")
+            remote.sql("; ".join(f"SET {name} = {text}" for name, text in texts.items()))
             result = cast("GraphqlResult", remote.graphql(document, variables, operation_name))
             if not any(error["extensions"]["code"] == NOT_SUBSCRIBED for error in result.errors or ()):
                 return result

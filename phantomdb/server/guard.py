@@ -30,7 +30,7 @@ from phantomdb.server.callers import ADDRESS, TRACE_PARENT
 from phantomdb.server.interpreter import switch_interval
 from phantomdb.server.logs import caller_facts
 from phantomdb.server.routes.declared import route_of
-from phantomdb.server.users.exposure import EVERYTHING, EXPOSURE, NOTHING, Exposure
+from phantomdb.server.users.exposure import EXPOSURE, NOTHING, Exposure
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
@@ -47,6 +47,7 @@ class Guard:
     def __init__(self, app: ASGIApp, service: Service) -> None:
         self._app, self._service = app, service
         self._secret = b""
+        self._own_exposure = service.exposure.following(service.database.queries)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
@@ -127,14 +128,13 @@ class Guard:
 
     def _exposure(self, scope: Scope, headers: Mapping[str, str]) -> Exposure:
         """What this server and the node before it both offer. A note that cannot be verified closes everything."""
-        exposure = self._service.exposure
+        exposure = self._own_exposure()
         if not self._is_node:
             return exposure
         if EXPOSED in headers:
             noted = self._noted(headers, EXPOSED)
             exposure &= NOTHING if noted is None else msgspec.json.decode(bytes.fromhex(noted), type=Exposure)
-        if exposure != EVERYTHING:
-            self._note(scope, EXPOSED, msgspec.json.encode(exposure).hex())
+        self._note(scope, EXPOSED, msgspec.json.encode(exposure).hex())
         return exposure
 
     @property

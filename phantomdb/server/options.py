@@ -35,8 +35,8 @@ class ServerOptions(Declared):
     jwt_role_claim: str | None = text("path", "the claim with a token's role, or list of roles; by default `role`")
     jwt_default_role: str | None = text("role", "the role of tokens that name none; by default the anonymous one")
     anonymous_role: str | None = text("role", "the role of HTTP requests without a key or a token")
-    user_schema: tuple[str, ...] = texts("the only schemas whose tables and functions users get; by default all")
-    user_route: tuple[str, ...] = texts("the only routes that users get: graphql, collections; by default both")
+    user_schema: tuple[str, ...] = texts("the schemas whose tables and functions users get; by default public")
+    user_route: tuple[str, ...] = texts("the routes that users get: graphql, collections; by default graphql")
     user_requests_per_minute: int = number(12_000, 1, 1 << 30, "", "requests of one user, who may send them at once")
     user_seconds_per_minute: float = number(
         30.0, 0.01, _DAY_S, "seconds", "that the requests and subscriptions of one user may work in a minute"

@@ -23,6 +23,7 @@ import phantomdb
 from phantomdb import App, Context, Identity
 from phantomdb.errors import FeatureNotSupported, InvalidArgument, InvalidDefinition
 from phantomdb.server import ServerOptions, application, keys
+from phantomdb.server.users.exposure import ROUTES
 from tests.support.paths import ROOT
 from tests.support.server.served import web_server
 from tests.support.waiting import PATIENCE_S
@@ -205,6 +206,19 @@ def test_django_serves_the_endpoint_with_its_own_sessions_as_the_manual_says(tmp
     assert done.stdout.split() == ["401", '{"data":{"me":1}}', "404"], done.stderr
 
 
+@pytest.mark.parametrize("schemas", [(), ("private",)])
+def test_over_a_connection_users_get_only_the_published_schemas(schemas: tuple[str, ...]) -> None:
+    with phantomdb.open(":memory:") as served, phantomdb.connect(phantomdb.url(served, "phantomdb")) as db:
+        db.sql("""CREATE ROLE visitor; CREATE SCHEMA private; GRANT USAGE ON SCHEMA private TO visitor;
+        CREATE TABLE private.plan AS SELECT 7 AS id; GRANT SELECT ON private.plan TO visitor""")
+        with web_server(App().asgi(db, ServerOptions(anonymous_role="visitor", user_schema=schemas))) as client:
+            for root in ("query", "subscription"):
+                asked = {"query": root + " { privatePlan { id } }"}
+                with client.stream("POST", "/", json=asked, headers={"accept": "text/event-stream"}) as answer:
+                    first = next(line for line in answer.iter_lines() if line.startswith("data:"))
+                assert ('"id":7' if schemas else "GRAPHQL_VALIDATION_FAILED") in first
+
+
 def test_a_server_without_the_app_is_refused_unless_the_app_has_no_code_for_it(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -214,8 +228,8 @@ def test_a_server_without_the_app_is_refused_unless_the_app_has_no_code_for_it(
         db.sql(SCHEMA)
         with pytest.raises(InvalidArgument, match="serve --app"):
             app.asgi(db)
-        with pytest.raises(FeatureNotSupported, match="user_schema"):
-            only_login.asgi(db, ServerOptions(user_schema=("public",)))
+        with pytest.raises(FeatureNotSupported, match="request_memory_bytes"):
+            only_login.asgi(db, ServerOptions(request_memory_bytes=1 << 30))
         App(version="older").start(served)
         app.asgi(db)
         assert "the server runs version older" in caplog.text
@@ -273,7 +287,7 @@ def test_a_server_asks_the_hook_only_where_users_are_admitted_and_no_key_is_give
     with phantomdb.open(tmp_path, app=own) as db:
         db.sql(SCHEMA)
         key = {"authorization": f"Bearer {keys.add(tmp_path, 'boss', phantomdb.core.roles.Role.ADMIN)}"}
-        with web_server(application(db, ServerOptions(anonymous_role="visitor"))) as client:
+        with web_server(application(db, ServerOptions(anonymous_role="visitor", user_route=ROUTES))) as client:
             assert ask(client, "{ me }", key, "/graphql") == {"me": "admin None"}
             assert client.get("/health").status_code == 200
             assert client.post("/sql", json={"sql": "SELECT 1"}, headers={"x-name": "ada"}).status_code == 401

@@ -8,7 +8,6 @@ import subprocess
 import sys
 from pathlib import Path
 from random import Random
-from typing import Any
 
 import pytest
 
@@ -29,7 +28,10 @@ ROOTS = "{ __schema { queryType { fields { name } } mutationType { fields { name
 @pytest.mark.parametrize("seed", range(6))
 def test_users_get_exactly_what_the_report_says(tmp_path: Path, seed: int) -> None:
     admin = bearer(keys.add(tmp_path, "root", Role.ADMIN))
-    options = {"user_schema": [(), ("public",), ("side",)][seed % 3], "user_route": [(), ("graphql",)][seed % 2]}
+    options = {
+        "user_schema": [(), ("public,side",), ("side",)][seed % 3],
+        "user_route": [(), ("graphql,collections",)][seed % 2],
+    }
     setup = OBJECTS + random_grants(Random(seed))
     with served(setup, anonymous_role="member", keys_folder=str(tmp_path), **options) as client:
         reaches = {reach["role"]: reach["objects"] for reach in client.get("/access", headers=admin).json()["reaches"]}
@@ -57,26 +59,12 @@ def test_only_an_admin_gets_the_report(tmp_path: Path) -> None:
             assert client.get(f"/access?role={role}", headers=admin).json()["reaches"][0]["objects"]
 
 
-@pytest.mark.parametrize(
-    ("options", "words"),
-    [
-        ({}, ["users can call private.pay(integer)"]),
-        ({"user_schema": ("public",)}, []),
-        ({"user_route": ("collections",)}, []),
-        ({"user_schema": ("private", "Public")}, ['names "Public"', "private.pay(integer)"]),
-        ({"jwt_keys": None}, []),
-        ({"jwt_keys": None, "anonymous_role": "stranger"}, []),
-        ({"jwt_keys": None, "anonymous_role": "visitor"}, ["private.pay(integer)"]),
-    ],
-)
-def test_a_start_warns_of_definers_that_users_can_call_outside_public(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture, options: dict[str, Any], words: list[str]
-) -> None:
-    setup = f"""{WALLETS} CREATE ROLE stranger;
-        ALTER FUNCTION bonus SECURITY DEFINER; ALTER FUNCTION private.log SECURITY DEFINER"""
-    with caplog.at_level(logging.WARNING), served(setup, **{"jwt_keys": key_file(tmp_path), **options}):
-        assert len(caplog.messages) == len(words)
-        assert all(word in message for word, message in zip(words, caplog.messages, strict=True))
+def test_a_start_warns_of_a_schema_that_does_not_exist(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    with (
+        caplog.at_level(logging.WARNING),
+        served(WALLETS, jwt_keys=key_file(tmp_path), user_schema=("private,Public",)),
+    ):
+        assert caplog.messages == ['--user-schema names "Public", and there is no such schema yet']
 
 
 def access(*arguments: object) -> str:
@@ -88,11 +76,11 @@ def access(*arguments: object) -> str:
 def test_the_command_reads_a_folder_or_asks_its_server(tmp_path: Path) -> None:
     with phantomdb.open(folder := tmp_path / "db") as db:
         db.sql(WALLETS)
-    text = " ".join(access(folder, "visitor").split())
+    text = " ".join(access(folder, "visitor", "--user-schema", "private").split())
     assert "Role visitor; inherits from member" in text
     assert "function private.pay(integer) EXECUTE through member /graphql privatePay SECURITY DEFINER" in text
-    with serving(folder, "--anonymous-role", "visitor", "--user-schema", "public"):
-        report = json.loads(access(folder, "visitor", "--json", "--user-route", "graphql"))
+    with serving(folder, "--anonymous-role", "visitor"):
+        report = json.loads(access(folder, "visitor", "--json"))
     assert report["users"] == "Anonymous callers, as visitor, get /graphql, with no schema but public."
     routes = {one["name"]: one["routes"] for one in report["reaches"][0]["objects"]}
     assert (routes["private.pay(integer)"], routes["public.wallet"]) == ([], ["/graphql wallet"])

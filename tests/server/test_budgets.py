@@ -22,6 +22,7 @@ from phantomdb.server import keys
 from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.admission.turns import Turn, Turns
 from phantomdb.server.graphql import reruns
+from phantomdb.server.users.exposure import ROUTES
 from phantomdb.server.users.user import User
 from tests.support.server.served import Client, served
 from tests.support.server.tokens import NOTES, ask, bearer, heard, key_file, notes, socket_of, subscribe, token
@@ -67,7 +68,7 @@ def bodies(count: int) -> str:
 def serve(tmp_path: Path) -> Iterator[Serve]:
     defaults = {"jwt_keys": key_file(tmp_path), "keys_folder": str(tmp_path), "user_seconds_per_minute": 1000}
     with ExitStack() as stack:
-        yield lambda **options: stack.enter_context(served(SETUP, **defaults | options))
+        yield lambda **options: stack.enter_context(served(SETUP, user_route=ROUTES, **defaults | options))
 
 
 @pytest.fixture
@@ -79,7 +80,7 @@ def admin(tmp_path: Path) -> str:
 def tight(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Client]:
     """A server with a small budget, which has loaded its frontends."""
     options = {"user_memory_bytes": BUDGET_BYTES, "user_seconds_per_minute": 1000}
-    with served(SETUP, jwt_keys=key_file(tmp_path_factory.mktemp("keys")), **options) as client:
+    with served(SETUP, jwt_keys=key_file(tmp_path_factory.mktemp("keys")), user_route=ROUTES, **options) as client:
         database = client.service.database
         assert database.graphql("{ repeated(n: 1) }").errors is None
         assert list(database.collection("note").aggregate([{"$limit": 1}]))

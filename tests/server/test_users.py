@@ -25,6 +25,7 @@ from phantomdb.server import ServerOptions, keys, watched_files
 from phantomdb.server.callers import tokens_of
 from phantomdb.server.parts import OPERATIONS
 from phantomdb.server.users import allowances, key_set, tokens, user
+from phantomdb.server.users.exposure import ROUTES
 from tests.support.server.served import Client, served
 from tests.support.server.tokens import (
     JWK,
@@ -57,13 +58,16 @@ def serve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Serve]:
     monkeypatch.setattr(watched_files, "LOOK_S", 0)
     with ExitStack() as stack:
         yield lambda **options: stack.enter_context(
-            served(SETUP, **{"jwt_keys": key_file(tmp_path), "keys_folder": str(tmp_path), **options})
+            served(
+                SETUP, user_route=ROUTES, **{"jwt_keys": key_file(tmp_path), "keys_folder": str(tmp_path), **options}
+            )
         )
 
 
 @pytest.fixture(scope="module")
 def client(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Client]:
-    with served(SETUP, jwt_keys=key_file(tmp_path_factory.mktemp("keys")), anonymous_role="visitor") as found:
+    file = key_file(tmp_path_factory.mktemp("keys"))
+    with served(SETUP, jwt_keys=file, anonymous_role="visitor", user_route=ROUTES) as found:
         yield found
 
 

@@ -29,6 +29,7 @@ from phantomdb.server.failures import RequestError, code_of, encodable
 from phantomdb.server.graphql.reruns import Reruns
 from phantomdb.server.interpreter import full_collections
 from phantomdb.server.service import RequestSession
+from phantomdb.server.users.exposure import EXPOSURE
 from phantomdb.server.users.tickets import open_ticket
 
 if TYPE_CHECKING:
@@ -83,15 +84,20 @@ class GraphqlRequests:
         self._limits = cache(self._limits_for)
         self._has_run = False  # until then nothing is brief, and the event loop must not wait for the frontend to load
 
-    def _graphql(self, session: Session, caller: Caller) -> GraphqlSession:
+    def _graphql(self, session: Session, caller: Caller, is_stored_only: bool) -> GraphqlSession:
+        """`is_stored_only`: by this server, or by a node that has relayed the request."""
         graphql = self._service.graphql(session)
         is_admins_key = caller.key is not None and caller.role is Role.ADMIN
-        graphql.restrict(self._limits(self._service.timeout_s(caller), is_admins_key))
+        graphql.restrict(self._limits(self._service.timeout_s(caller), is_stored_only and not is_admins_key))
         if self._stored is not None:
             graphql.stored = self._stored.value
         return graphql
 
-    def _limits_for(self, timeout_s: float, is_admins_key: bool) -> Limits:
+    def _is_stored_only(self) -> bool:
+        """Call it in the request's task."""
+        return self._stored is not None or EXPOSURE.get().is_stored_only
+
+    def _limits_for(self, timeout_s: float, is_stored_only: bool) -> Limits:
         from phantomdb.frontends.graphql.limits import Limits
 
         options = self._options
@@ -103,7 +109,7 @@ class GraphqlRequests:
             written_rows=options.graphql_written_rows,
             timeout_s=timeout_s,
             introspection=options.graphql_introspection,
-            persisted_only=self._stored is not None and not is_admins_key,
+            persisted_only=is_stored_only,
         )
 
     def hash_slot_of(self, caller: Caller, request: GraphqlRequest) -> int | None:
@@ -112,7 +118,8 @@ class GraphqlRequests:
             return None
         arguments = request.query, request.variables, request.operation_name, request.extensions
         request_session = RequestSession(self._service, caller, None, Cancellation())
-        return request_session.in_loop(lambda session: self._graphql(session, caller).hash_slot_of(*arguments))
+        graphql = partial(self._graphql, caller=caller, is_stored_only=self._is_stored_only())
+        return request_session.in_loop(lambda session: graphql(session).hash_slot_of(*arguments))
 
     async def begin(
         self,
@@ -127,14 +134,14 @@ class GraphqlRequests:
         if request.query is None and "persistedQuery" not in (request.extensions or {}):
             raise NoQuery
         subscriptions: list[Subscription[Any]] = []
-        is_abandoned = False
+        is_abandoned, is_stored_only = False, self._is_stored_only()
         arguments = request.query, request.variables, request.operation_name, request.extensions
 
         def at_once(session: Session) -> GraphqlResult | None:
-            return self._graphql(session, caller).answer_at_once(*arguments) if self._has_run else None
+            return self._graphql(session, caller, is_stored_only).answer_at_once(*arguments) if self._has_run else None
 
         def work(session: Session) -> object:
-            graphql = self._graphql(session, caller)
+            graphql = self._graphql(session, caller, is_stored_only)
             self._has_run = session.engine.shortcuts.are_on
             outcome = graphql.begin(*arguments, may_change=may_change)
             if isinstance(outcome, Subscription):

@@ -1,22 +1,20 @@
 """What roles can reach (core/access/reach.py), and what of that a server offers to its users.
 
-The routes of an object are asked of the frontends. `phantomdb access`, GET /access and the warning at the start all
-show this report.
+The routes of an object are asked of the frontends. `phantomdb access` and GET /access show this report.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from phantomdb.core.access.reach import Reach, reach_of
-from phantomdb.core.access.rights import rights_of
 from phantomdb.core.access.roles import require_role
-from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Function, Table
+from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table
 from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, Role, role_named
 from phantomdb.server.routes.databases import admits_users, prefix_of
 from phantomdb.server.users.exposure import COLLECTIONS, GRAPHQL, Exposure
@@ -44,7 +42,7 @@ def access_report(database: Database, options: ServerOptions, role: str | None =
         catalog = session.catalog
     if role is not None and role != PUBLIC:
         require_role(catalog, role)
-    exposure, names = Exposure.of(options), _own_roles(catalog)
+    exposure, names = Exposure.of(options).following(database.queries)(), _own_roles(catalog)
     of_users = _users_roles(catalog, options) if _admits_users(options) else names
     reaches = []
     for name in names if role is None else [role]:
@@ -64,8 +62,8 @@ def assuming(options: ServerOptions, schemas: Sequence[str], routes: Sequence[st
 
 
 def warn_of_exposure(database: Database, options: ServerOptions) -> None:
-    """Logs what an operator is unlikely to have meant."""
-    if not _admits_users(options):
+    """Logs the names of schemas that an operator may have mistyped."""
+    if not (options.user_schema and _admits_users(options)):
         return
     exposure = Exposure.of(options)
     catalog = database.queries.tables.catalogs.local()  # a node starts before its cluster has a leader
@@ -73,33 +71,6 @@ def warn_of_exposure(database: Database, options: ServerOptions) -> None:
     for name in sorted(exposure.schemas or ()):
         if databases and all(catalog.schema(one.id, name) is None for one in databases):
             log.warning('--user-schema names "%s", and there is no such schema yet', name)
-    by_function: dict[str, list[str]] = {}
-    for function, role in _exposed_definers(catalog, options):
-        by_function.setdefault(function, []).append(role)
-    for function, roles in sorted(by_function.items()):
-        log.warning(
-            "users can call %s, which has SECURITY DEFINER and lies outside public; --user-schema closes a schema",
-            function,
-            extra={"facts": {"roles": roles}},
-        )
-
-
-def _exposed_definers(catalog: Catalog, options: ServerOptions) -> Iterator[tuple[str, str]]:
-    """Yields each SECURITY DEFINER function that is exposed, with the role that can call it. Building a role's GraphQL
-    schema takes time, so that is done only if its grants leave doubt."""
-    exposure = Exposure.of(options)
-    definers = {
-        item.id: (item, f"{schema}.{item.signature}")
-        for item in catalog.objects.values()
-        if isinstance(item, Function)
-        and item.is_definer
-        and (schema := catalog.schema_by_id(item.schema).name) != DEFAULT_SCHEMA
-        and (exposure.schemas is None or schema in exposure.schemas)
-    }
-    for role in _users_roles(catalog, options) if GRAPHQL in exposure.open_routes else ():
-        if any(rights_of(catalog, role).may("execute", function) for function, _ in definers.values()):
-            offered = _graphql_routes(catalog, exposure, role)
-            yield from ((name, role) for number, (_, name) in definers.items() if number in offered)
 
 
 def _admits_users(options: ServerOptions) -> bool:
@@ -152,7 +123,7 @@ def _in_words(options: ServerOptions, exposure: Exposure) -> str:
     if options.anonymous_role is not None:
         who.append(f"anonymous callers, as {options.anonymous_role},")
     subject = f"{' and '.join(who)} get" if who else "no users are admitted now. They would get"
-    routes = " and ".join(f"/{name}" for name in exposure.open_routes)
-    schemas = "all schemas" if exposure.schemas is None else f"no schema but {', '.join(sorted(exposure.schemas))}"
-    stored = "" if options.graphql_operations is None else " GraphQL runs only stored operations."
+    routes = " and ".join(f"/{name}" for name in exposure.open_routes) or "no route"
+    schemas = f"no schema but {', '.join(sorted(exposure.schemas or ()))}"
+    stored = " GraphQL runs only stored operations." if exposure.is_stored_only else ""
     return f"{subject[0].upper()}{subject[1:]} {routes}, with {schemas}.{stored}"

@@ -28,6 +28,7 @@ REQUESTS = 20  # of a user in a minute
 def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Server]]:
     folder = tmp_path_factory.mktemp("users")
     options = "--jwt-keys", key_file(folder), "--anonymous-role", "visitor", "--user-requests-per-minute", str(REQUESTS)
+    options += "--user-route", "graphql,collections"
     started = [Server(folder / "1", *options)]
     try:
         with phantomdb.connect(started[0].url) as db:
@@ -90,11 +91,11 @@ def test_what_a_follower_closes_stays_closed_at_a_leader_that_offers_it(tmp_path
     options = "--jwt-keys", key_file(tmp_path), "--anonymous-role", "visitor"
     private = "{ privatePlan { id } }"
     with ExitStack() as stack:
-        stack.callback((leader := Server(tmp_path / "1", *options)).kill)
+        opening = "--user-schema", "public,private", "--user-route", "graphql,collections"
+        stack.callback((leader := Server(tmp_path / "1", *options, *opening)).kill)
         with phantomdb.connect(leader.url) as db:
             db.sql(WALLETS)
-        closing = "--user-schema", "public", "--user-route", "graphql"
-        stack.callback((follower := Server(tmp_path / "2", "--join", leader.address, *options, *closing)).kill)
+        stack.callback((follower := Server(tmp_path / "2", "--join", leader.address, *options)).kill)
         inner, outer = (
             stack.enter_context(httpx.Client(base_url=one.http, timeout=PATIENCE_S)) for one in (leader, follower)
         )
@@ -109,3 +110,10 @@ def test_what_a_follower_closes_stays_closed_at_a_leader_that_offers_it(tmp_path
             assert "message" in subscribe(socket, query=f"subscription {private}")[0]
         forged = {"phantomdb-exposure": b"{}".hex() + " 00"}
         assert outer.post("/graphql", json={"query": private}, headers=forged).status_code == 401
+        (operations := tmp_path / "site.graphql").write_text("{ plans }")
+        listing = "--graphql-operations", str(operations)
+        stack.callback((third := Server(tmp_path / "3", "--join", leader.address, *options, *listing)).kill)
+        listed = stack.enter_context(httpx.Client(base_url=third.http, timeout=PATIENCE_S))
+        eventually(lambda: [node["lag_s"] for node in status(leader)["nodes"]] == [0, 0, 0])
+        eventually(lambda: ask(listed, None, "mutation { bonus }") == "PERSISTED_QUERY_NOT_FOUND")
+        assert ask(inner, None, "mutation { bonus }") == {"bonus": 1}

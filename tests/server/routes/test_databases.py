@@ -134,7 +134,7 @@ def test_a_role_needs_connect(client: Client) -> None:
 
 
 def test_users_get_only_databases_that_are_granted_to_their_role() -> None:
-    with served("CREATE ROLE visitor", "/db", anonymous_role="visitor", user_route=("graphql",)) as client:
+    with served("CREATE ROLE visitor", "/db", anonymous_role="visitor") as client:
         db = client.service.database
         db.sql("CREATE DATABASE trial")
         with db.session("trial") as session:
