@@ -54,7 +54,7 @@ def with_newer_rights(catalog: Catalog, start: Catalog, newest: Catalog) -> Cata
                 changed[number] = replace(own, **fields)
     if not changed:
         return catalog
-    unusable.update(_outlived(catalog, newest, changed))
+    unusable.update(_outlived(catalog, start, newest, changed))
     replaced = dict(earlier.replaced)
     for number, item in changed.items():
         replaced[number] = replaced[number][0] if number in replaced else catalog.get(number), item
@@ -64,9 +64,14 @@ def with_newer_rights(catalog: Catalog, start: Catalog, newest: Catalog) -> Cata
     return after
 
 
-def _outlived(catalog: Catalog, newest: Catalog, changed: Mapping[int, CatalogObject | None]) -> Iterator[int]:
-    """Yields the tables of the snapshot that have since lost columns, which the changed rights might open although they
-    were never meant for these."""
+def _outlived(
+    catalog: Catalog, start: Catalog, newest: Catalog, changed: Mapping[int, CatalogObject | None]
+) -> Iterator[int]:
+    """Yields the tables of the snapshot that have since been dropped or lost columns. The changed rights might open
+    these, although they were never meant for them."""
+    for number in newest.objects.differences(start.objects):
+        if isinstance(start.get(number), Table) and newest.get(number) is None:
+            yield number
     concerns_all = any(not isinstance(item, Table | View) for item in changed.values())
     for number in newest.objects.differences(catalog.objects) if concerns_all else changed:
         own, new = catalog.get(number), newest.get(number)

@@ -93,7 +93,7 @@ def outcome(session: Any, text: str) -> str:
         return f"{error} {error.detail}"
 
 
-@pytest.mark.parametrize("migration", MIGRATIONS)
+@pytest.mark.parametrize("migration", [*MIGRATIONS, "DROP TABLE person; GRANT staff TO partner"])
 def test_a_snapshot_does_not_get_a_lost_column_by_newer_rights(db: phantomdb.Database, migration: str) -> None:
     db.sql(INSERT)
     with db.session(role="partner") as partner:
