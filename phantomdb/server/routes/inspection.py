@@ -11,8 +11,7 @@ from starlette.responses import Response
 
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import only_reads
+from phantomdb.core.plans import facts, plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
@@ -48,7 +47,7 @@ def _inspect(session: Session, text: Text) -> Inspection:
         statements = [_at_cursor(statements, text.sql, text.cursor)]
     first, last = statements[0], statements[-1]
     return Inspection(
-        first.start, last.start + len(last.text), len(statements), first is last and _only_reads(session, first)
+        first.start, last.start + len(last.text), len(statements), first is last and only_reads(session, first)
     )
 
 
@@ -61,7 +60,7 @@ def _at_cursor(statements: list[Statement], text: str, cursor: int) -> Statement
     return found
 
 
-def _only_reads(session: Session, statement: Statement) -> bool:
+def only_reads(session: Session, statement: Statement) -> bool:
     try:
         if statement.word in ("INSERT", "UPDATE", "DELETE"):  # it may be long, and need never be parsed
             return False
@@ -71,7 +70,7 @@ def _only_reads(session: Session, statement: Statement) -> bool:
     except (QueryError, RecursionError):  # running it gives the error
         return False
     query = bound.statement
-    if not isinstance(query, plan.Query) or not only_reads(query) or bound.effects(session.catalog).may_write:
+    if not isinstance(query, plan.Query) or not facts.only_reads(query) or bound.effects(session.catalog).may_write:
         return False
     return not any(  # such a function runs a text, which no plan shows
         isinstance(part, plan.TableFunction) and part.operation is Operation.DYNAMIC_QUERY for part in walk(query.plan)

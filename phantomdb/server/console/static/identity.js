@@ -13,10 +13,11 @@ export function keyButton() {
         sessionStorage.clear()
         location.reload()
     }
-    const opener = button("", () => dialog("Key", element("form", {method: "dialog", class: "stacked", onsubmit: signOut},
+    const tell = () => dialog("Key", element("form", {method: "dialog", class: "stacked", onsubmit: signOut},
         element("p", {}, sender ? `This tab uses the key ${sender.name}, with the role ${sender.role}.`
             : "This tab has a key that the server has not confirmed."),
-        element("button", {class: "main"}, "Sign out"))), {id: "signed-in", class: "quiet", title: "The key in use"})
+        element("button", {class: "main"}, "Sign out")))
+    const opener = button("", tell, {id: "signed-in", class: "quiet", title: "The key in use"})
     async function show() {
         sender = undefined
         opener.hidden = !key()

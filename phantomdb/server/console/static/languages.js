@@ -10,9 +10,10 @@ const PAGE = 1000                    // rows of an answer; more come when one sc
 const WAITS = "This may change something, so it waits for Run."
 
 /** What is to run of `text`, which begins at `from` in the editor: all of it, or the SQL statement at `cursor`. Gives
- * {text, from}, and for SQL its `count` of statements and whether it `onlyReads`. */
+ * {text, from}, and for SQL its `count` of statements and whether it `onlyReads`; for documents, their `parser`. */
 export async function locate(language, {text, from, cursor}, database, signal) {
-    if (language !== "sql") return {text, from}
+    if (language === "graphql") return {text, from}
+    if (language === "documents") return {text, from, parser: await import("./documents.js")}
     const found = await request("POST", `${prefixOf(database)}/sql/inspect`,
         {sql: text, cursor: cursor === undefined ? null : [...text.slice(0, cursor)].length}, signal)
     const start = unitsIn(text, found.start)
@@ -38,8 +39,7 @@ export const RUN = {
         answer.next, page => page.rows))
     },
 
-    async documents({text}, {database, isUnasked, signal, catalog, show, mayWrite}) {
-        const {readQuery, isReading} = await import("./documents.js")
+    async documents({text, parser: {readQuery, isReading}}, {database, isUnasked, signal, catalog, show, mayWrite}) {
         const query = readQuery(text), {body, collection, method} = query, path = prefixOf(database) + query.path
         if (isUnasked && !isReading(query)) throw new Error(WAITS)
         if (!isReading(query)) mayWrite()

@@ -17,7 +17,7 @@ import {ServerPage} from "./server.js"
 const page = document.getElementById("page")
 const catalog = new Catalog()
 const list = new CatalogList(document.getElementById("catalog"), catalog)
-let queries, shown, shownPath
+let queries, shown, shownPath, isStarted = false
 
 /** The page for the first part of the address. */
 const PAGES = {
@@ -46,7 +46,7 @@ function route() {
     for (const link of document.querySelectorAll("#places a")) {
         link.toggleAttribute("aria-current", link.hash === `#/${section in PAGES ? section : "query"}`)
     }
-    list.show(`#${path}`)
+    if (isStarted) list.show(`#${path}`)
     shown.show?.(search)
     const database = shown.database ?? "main"
     document.getElementById("to-graphiql").href = at(`${prefixOf(database)}/graphiql`)
@@ -134,4 +134,5 @@ nodes().then(cluster => cluster.nodes.length > 0, error => error.code === "not_l
     .then(isCluster => { document.getElementById("to-nodes").hidden = !isCluster })
 if (location.hash === "#/nodes") route()                       // without a leader, the catalog is long in failing
 await list.reload()
+isStarted = true
 route()

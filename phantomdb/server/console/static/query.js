@@ -22,6 +22,7 @@ const REMEMBERED_MAX = 200
 const ADDRESS_MAX = 8000             // characters; longer statements stay in this browser
 const VIEW = ["view", "kind", "across", "up"]      // of the answer: a tab, and what a chart shows
 const PATIENCE_MS = 150              // after this, an animation shows that the query is running
+const LEFT = "This has not run: the page was left before it was sent."
 const UNCERTAIN = "The server was told to stop. If a change was complete by then, it is committed: check the data."
 
 export class QueryPage {
@@ -172,6 +173,7 @@ export class QueryPage {
         try {
             source = await locate(language, source, database, signal)
             if (!source.text.trim()) return
+            if (!this.element.isConnected) throw new Error(LEFT)       // and "Run as" with it
             this.asked = {language, text: source.text, plans}
             note(language, source.text)
             if (!isUnasked) this.#address(source.text, plans)
