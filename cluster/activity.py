@@ -43,10 +43,8 @@ class ClusterActivity:
     """Collects reports from all nodes, and passes signals on to them. Any thread but the node's loop may call the
     methods."""
 
-    def __init__(
-        self, transactions: Transactions, engine: Callable[[], QueryEngine], is_upgraded: Callable[[int], bool]
-    ) -> None:
-        self._transactions, self._engine, self._is_upgraded = transactions, engine, is_upgraded
+    def __init__(self, transactions: Transactions, engine: Callable[[], QueryEngine]) -> None:
+        self._transactions, self._engine = transactions, engine
         transactions.serve_blocking(REPORT, self._own_report)
         transactions.serve_blocking(SIGNAL, self._own_signal)
         transactions.serve_blocking(RESET, self._own_reset)
@@ -77,17 +75,14 @@ class ClusterActivity:
         self._transactions.wait(self._ask_all(RESET, True))
 
     def reset_counts(self, database: int) -> None:
-        """Nodes of the previous release have no counts."""
-        self._transactions.wait(self._ask_all(RESET_COUNTS, database, is_new=True))
+        self._transactions.wait(self._ask_all(RESET_COUNTS, database))
 
-    async def _ask_all(self, method: Method[Q, A], request: Q, *, is_new: bool = False) -> dict[int, A | None]:
-        """Send the request to every node, or if it `is_new` to those that know it. Return the answers by node, with
-        None for a node that has not answered."""
+    async def _ask_all(self, method: Method[Q, A], request: Q) -> dict[int, A | None]:
+        """Send the request to every node. Return the answers by node, with None for a node that has not answered."""
         agent = self._transactions.agent
         asked = {
             node: agent.requests.ask(node, method, request)
             for node in sorted({agent.host.number, *agent.host.nodes(ROOT), *agent.requests.connected})
-            if not is_new or node == agent.host.number or self._is_upgraded(node)
         }
         answers: dict[int, A | None] = dict.fromkeys(asked)
         for node, answer in asked.items():

@@ -23,7 +23,7 @@ from phantomdb.core.storage.store_files import as_file_system
 from phantomdb.core.support import system
 
 UPGRADE_ADVICE = (
-    "a rolling upgrade to this release must start from 0.3.0. Upgrade all nodes to 0.3.0 first, or stop them all and "
+    "a rolling upgrade to this release must start from 0.4.0. Upgrade all nodes to 0.4.0 first, or stop them all and "
     "start them with this release"
 )
 
@@ -83,11 +83,6 @@ class Identity(Struct):
 
     def zones(self) -> dict[int, str]:
         return {location.replica: location.zone for location in list(self.locations.values()) if location.zone}
-
-    def is_upgraded(self, node: int) -> bool:
-        """Whether the node knows the requests that the previous release lacks."""
-        location = self.locations.get(node)
-        return location is not None and location.format > members.OLDEST_PEER_FORMAT
 
     def accepts(self, password: object) -> bool:
         return any(hmac.compare_digest(str(password).encode(), stored.encode()) for stored in self.passwords)

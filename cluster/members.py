@@ -20,7 +20,7 @@ N = TypeVar("N", int, float)
 
 MEMBERS_MAX = 64  # voters, outgoing and learners together
 FORMAT = 5  # the newest format of data between nodes that this version reads
-OLDEST_PEER_FORMAT = 3  # that another node must read; that of the previous release
+OLDEST_PEER_FORMAT = 5  # that another node must read; that of 0.4.0
 FORMAT_OF_GROUPS = 2  # the first format with sharded tables, and with the frames of frames.py
 FORMAT_OF_TYPES = 3  # the first in which the folders of the nodes have format 5
 FORMAT_OF_DEFINITIONS = 4  # ... format 6

@@ -27,8 +27,8 @@ def is_loopback(host: str) -> bool:
 
 
 def resolve(host: str) -> tuple[str, ...]:
-    """Return the host's IP addresses, waiting for the name server. IPv4 comes first, since older versions listen on
-    nothing else. Raises OSError if the name does not resolve."""
+    """Return the host's IP addresses, waiting for the name server. IPv4 comes first, so that all nodes choose
+    alike. Raises OSError if the name does not resolve."""
     try:
         found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
     except UnicodeError as error:

@@ -8,8 +8,6 @@
 So nothing small waits behind something large. Nothing depends on delivery either: a frame that does not fit into the
 queue is dropped, and consensus is told.
 
-A node of 0.3.0 begins a bulk connection with an empty frame, and sends pieces only once that has got a receipt.
-
 A node that cannot connect to another says so backwards on the other node's control connection, if that is up. So both
 know of a link that works one way only, and neither takes the other for busy.
 
@@ -279,11 +277,8 @@ class Transport(Framing, Messaging):
         if kind not in _WHOLE_OF:
             raise ValueError("of an unknown kind")
         arrived, is_whole = self._assembly.add(connection, body, time.monotonic())
-        self._send_receipt(connection, 0 if is_whole else len(arrived))
+        self._receiver.send_multipart([connection, RECEIPT.pack(0 if is_whole else len(arrived))])  # never waits
         return DECODERS[_WHOLE_OF[kind]](arrived) if is_whole else []
-
-    def _send_receipt(self, connection: bytes, arrived_bytes: int) -> None:
-        self._receiver.send_multipart([connection, RECEIPT.pack(arrived_bytes)])  # a ROUTER never waits
 
     def _let_in(self, doorman: zmq.Socket[bytes]) -> None:
         """Answer ZeroMQ's questions whether to accept a connection: only a peer that has proved the cluster's key is

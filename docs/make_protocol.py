@@ -35,8 +35,7 @@ def row(call: calls.Call) -> str:
 
     required = ", ".join(argument(*pair) for pair in call.arguments.items()) + ", ..." * call.takes_more
     optional = ", ".join(argument(*pair) for pair in call.optional.items())
-    since = f" (version {call.since})" if call.since > 1 else ""
-    return f"| `{call.name}` {required}{f'; {optional}' if optional else ''} | {call.answer}{since} |".replace(
+    return f"| `{call.name}` {required}{f'; {optional}' if optional else ''} | {call.answer} |".replace(
         "  |", " |"
     ).replace(" ;", ";")
 
@@ -100,7 +99,7 @@ Further pages specify [values and errors](protocol-values.md), and [failover and
 {table("Sessions")}
 
 - A connection is a session, and its first call is `hello`. The answer has the version that will be used. A wrong key
-  gets `unauthorized`.
+  gets `unauthorized`, and a client of a release before 0.4.0 `invalid_argument`.
 - The calls of one connection run one after the other and are answered in order, so a client may send up to 10,000
   before it reads.
 - Transactions, cursors, files and subscriptions end with their connection.
@@ -116,7 +115,7 @@ Further pages specify [values and errors](protocol-values.md), and [failover and
 - **cursor** is nil unless the result has further pages, of up to 10,000 rows, 1,000 documents or about 8 MB. Pass it to
   `next` for each, or to `forget`.
 - **state** is 1 after BEGIN, 2 if that transaction has failed, else 0. Errors carry it, too. 4 is added if the session
-  has temporary objects, locks or cursors. Since version 2, so are 8 for locks or prepared statements that outlast a
+  has temporary objects, locks or cursors. So are 8 for locks or prepared statements that outlast a
   rollback, 16 if a commit may leave such state, 64 if a call with a cursor has committed writes, and 128 if the
   transaction has taken or released a lock of the session.
 - **statement** names the text for `run` on this connection. It is nil beyond 1,000 statements or 16,384 characters.
@@ -148,7 +147,7 @@ their arguments are PyMongo's, and their results [objects](protocol-values.md#va
 {table("Subscriptions")}
 
 `subscribe` is answered with `done` subscription, about; its rows above describe the items. The server answers `item`
-when there is one or the seconds have passed, so a subscription needs its own connection. Since version 2, an answer
+when there is one or the seconds have passed, so a subscription needs its own connection. An answer
 without an item has the position to resume after, at least four times in `retention_s`.
 
 {table("Administration")}

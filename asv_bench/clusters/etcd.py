@@ -69,7 +69,7 @@ class Client:
     def __init__(self, address: str, name: str, number: int) -> None:
         self.link = Link(host_of(address))
         self._calls, self._client = 0, number
-        self.ask("hello", {"version": 1, "key": "", "database": "main", "session": os.urandom(16)})
+        self.ask("hello", {"version": 3, "key": "", "database": "main", "session": os.urandom(16)})
         self.send = getattr(self, name)
         if name == "insert":
             self._statement = self.ask("sql", INSERT, [os.urandom(8).hex(), "first"])[-1]

@@ -28,7 +28,7 @@ class Session:
     def __init__(self, address: str) -> None:
         self.link, self._calls = Link(host_of(address)), 0
         self.link.clear_timeout()
-        self.ask("hello", {"version": 2, "session": os.urandom(16), "resumes": False, "unreachable": []})
+        self.ask("hello", {"version": 3, "session": os.urandom(16), "resumes": False, "unreachable": []})
         self._statement = self.ask("sql", INSERT, [os.urandom(8).hex(), TEXT])[10]
 
     def ask(self, *call: Any) -> list[Any]:

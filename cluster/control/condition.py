@@ -31,9 +31,8 @@ class Condition(msgspec.Struct, frozen=True):
     differs: bool = False  # see server/cluster/comparison.py
     fault: str = ""  # a Fault, or empty
     agreed_clock: float | None = None  # the cluster's time of day, if the node knows it
-    has_lock_table: bool = True  # for nodes of 0.3.0
-    contact_s: float = inf  # RootContact.lasted_s; 0.3.0 does not tell, and is taken to have contact
-    is_full: bool = False  # only the reserve of its disk is left; 0.3.0 has none
+    contact_s: float = inf  # RootContact.lasted_s
+    is_full: bool = False  # only the reserve of its disk is left
     app: str = ""  # the version of its App; empty if it has none
 
 
@@ -63,7 +62,6 @@ class Conditions:
             differs,
             fault,
             agreed_s,
-            True,
             contact_s,
             is_full,
             self._app,

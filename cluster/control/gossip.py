@@ -143,7 +143,7 @@ class Gossip:
 
     def _refuse(self, replica: int) -> None:
         """Say why this node does not connect to another. If such nodes are a majority, this one ends instead."""
-        message = f"node {replica} runs a release before 0.3.0, and {UPGRADE_ADVICE}"
+        message = f"node {replica} runs a release before 0.4.0, and {UPGRADE_ADVICE}"
         if replica not in self._too_old:
             self._too_old.add(replica)
             log.error("cluster", extra={"facts": {"node": self._identity.replica, "refuses": message}})

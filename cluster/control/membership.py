@@ -37,8 +37,7 @@ class Membership:
         self._root, self._raft, self._tasks, self._locations = node.root, node.raft, tasks, locations
 
     def tend(self) -> None:
-        """Leave the format of 0.1.0, in which only the leader runs statements; remove a node that was replaced; or
-        change who votes."""
+        """Raise the format that folders of 0.1.0 have stored, remove a node that was replaced, or change who votes."""
         raft, members, now = self._raft, self._raft.members, self._tasks.now()
         if not raft.leading or members.outgoing:
             return

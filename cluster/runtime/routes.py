@@ -8,7 +8,7 @@ A state is passed on only to neighbours that its node does not tell itself. All 
 a link is cut to one neighbour after the other, in case a message was lost.
 
 A path takes the place of a connection. So a change of path counts as a lost connection, and a frame that comes by an
-earlier path is dropped. A node of 0.3.0 lists no links, and so is on no path.
+earlier path is dropped.
 """
 
 from __future__ import annotations

@@ -66,9 +66,8 @@ class Horizons:
     async def _keep(self) -> None:
         while True:
             await self._tasks.sleep(REPORT_S)
-            if self._host.has_requests():
-                with suppress(PhantomError):
-                    await self._report()
+            with suppress(PhantomError):
+                await self._report()
 
     async def _report(self) -> None:
         """Tell the root's leader this node's oldest snapshot, and pass the cluster's oldest on to all local stores."""

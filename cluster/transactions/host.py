@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from phantomdb.cluster.groups.manager import GroupManager
-from phantomdb.cluster.members import FORMAT_OF_GROUPS
 from phantomdb.cluster.replica import LocalReplica
 
 
@@ -28,11 +27,7 @@ class AgentHost:
         """Return how many hash slots this node's replica of the group began with; splits may have left it fewer."""
         return self._groups.folders.made[group].hash_slot_count
 
-    def has_requests(self) -> bool:
-        """Return whether nodes send requests. They do not in the format of 0.1.0, which a leader soon leaves."""
-        return self._node.raft.members.format >= FORMAT_OF_GROUPS
-
     def send(self, node: int, frame: bytes) -> bool:
         """Send a frame, and return False if it was not sent. A frame may be lost, delayed or overtaken, but is never
         repeated."""
-        return self.has_requests() and self._node.transport.send_request(node, frame)
+        return self._node.transport.send_request(node, frame)

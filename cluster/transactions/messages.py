@@ -1,7 +1,7 @@
 """The requests of the protocol. Parts of transactions and requests for rows are the storage's bytes
 (core/storage/sharding/messages.py).
 
-A Method's name is sent, and nodes of earlier releases must know it. So some names differ from those in the code."""
+A Method's name is sent, and nodes of the previous release must know it. So some names differ from those in the code."""
 
 from __future__ import annotations
 
@@ -79,7 +79,6 @@ class LockRequest(_Message, frozen=True):
 class LockAnswer(_Message, frozen=True):
     outcome: int  # the result of TransactionCore.validate_and_lock()
     token: Number  # differs each time that a group begins to hold intents for the transaction
-    can_give_back: bool = True  # for nodes of 0.3.0, which keep their intents to the end without it
 
 
 class GiveBack(_Message, frozen=True):

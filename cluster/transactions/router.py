@@ -48,16 +48,10 @@ class ClusterRouter:
         self._local_intents = agent.local_intents
         self.local = agent.local_intents.participant
         agent.serving.on_met = self._announce
-        self._attaching = threading.Lock()
 
-    def attach(self, root: LocalStore) -> bool:
-        """Make this the router of the root's store, unless the nodes send no requests yet. Return whether the store
-        has a router now. Calling it again is harmless."""
-        if root.engine.routing is None and self._transactions.agent.host.has_requests():
-            with self._attaching:
-                if root.engine.routing is None:
-                    routing.attach(root, self)
-        return root.engine.routing is not None
+    def attach(self, root: LocalStore) -> None:
+        """Make this the router of the root's store, which has just been opened."""
+        routing.attach(root, self)
 
     def owners(self) -> bytes:
         known, owners = self._owners

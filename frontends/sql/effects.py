@@ -11,17 +11,12 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.frontends.sql.parameters import Parameters
 
-_QUERIES = ("SelectStmt", "ExplainStmt", "VariableShowStmt")
 
-
-def may_write(sql: BaseSqlSession, text: str, parameters: Parameters, *, only_queries: bool = False) -> bool:
-    """Whether an earlier run of the text may have written. `only_queries`: there was none if the text has any other
-    statement."""
+def may_write(sql: BaseSqlSession, text: str, parameters: Parameters) -> bool:
+    """Whether an earlier run of the text may have written."""
     try:
         statements = split(text)
     except QueryError:
-        return False
-    if only_queries and any(statement.kind not in _QUERIES for statement in statements):
         return False
     if len(statements) != 1:  # one may change what the next means
         return bool(statements)

@@ -59,8 +59,8 @@ def status(
     if as_json:
         print_json(cluster)
         return
-    sharding = cluster.get("spread")  # older servers have none
-    has_zones = any(node.get("zone") for node in cluster["nodes"])
+    sharding = cluster["spread"]
+    has_zones = any(node["zone"] for node in cluster["nodes"])
     print_table(
         "",
         [
@@ -76,7 +76,7 @@ def status(
             [
                 str(node["node"]),
                 node["address"] or "?",
-                *[node.get("zone") or ""] * has_zones,
+                *[node["zone"] or ""] * has_zones,
                 node["role"],
                 _answers(node),
                 _behind(node),
@@ -86,21 +86,20 @@ def status(
         ],
     )
     for node in cluster["nodes"]:
-        # Older servers name neither.
-        for problem in filter(None, (FAULTS.get(node.get("fault")), PROBLEMS.get(node.get("problem")))):
+        for problem in filter(None, (FAULTS.get(node["fault"]), PROBLEMS.get(node["problem"]))):
             typer.echo(f"Node {node['node']} {problem}.")
-    apps = {node["node"]: app for node in cluster["nodes"] if node["is_alive"] and (app := node.get("app")) is not None}
+    apps = {node["node"]: app for node in cluster["nodes"] if node["is_alive"] and (app := node["app"]) is not None}
     if len(set(apps.values())) > 1:
         each = ", ".join(f"node {node} {app or 'none'}" for node, app in apps.items())
         typer.echo(f"The nodes run different Apps: {each}. Restart them with the same --app and code.")
-    for one, other in cluster.get("cut_links", ()):
+    for one, other in cluster["cut_links"]:
         typer.echo(f"The link between nodes {one} and {other} is cut; their messages go by way of others.")
     typer.echo(_verdict(cluster))
     if all((node["format"] or 0) > cluster["format"] for node in cluster["nodes"]):
         typer.echo(f"They use format {cluster['format']}, and all read a newer one: see phantomdb cluster finalize.")
     if sharding:
         _print_groups(sharding, [node["node"] for node in cluster["nodes"]])
-    for zone in sorted({node["zone"] for node in cluster["nodes"] if node.get("zone")}):
+    for zone in sorted({node["zone"] for node in cluster["nodes"] if node["zone"]}):
         if stopped := _stopped_without(zone, cluster):
             typer.echo(f"The loss of zone {zone} would stop {stopped}.")
 
@@ -114,10 +113,10 @@ def _stopped_without(zone: str, cluster: ClusterStatus) -> str:
         voters = {one["node"] for one in holders if one["role"] != without_vote}
         return 2 * len(voters - lost) <= len(voters)
 
-    lost = {node["node"] for node in cluster["nodes"] if node.get("zone") == zone}
+    lost = {node["node"] for node in cluster["nodes"] if node["zone"] == zone}
     if loses_majority(cluster["nodes"], "learner"):
         return "the whole cluster"
-    sharding = cluster.get("spread")
+    sharding = cluster["spread"]
     groups = [
         str(group["group"])
         for group in (sharding["groups"] if sharding else ())
@@ -239,14 +238,13 @@ def _verdict(cluster: ClusterStatus) -> str:
         return "Commits wait: too few voters take them."
     if voters < 3:
         return "Survives no failure yet: that takes three nodes."
-    if any(node.get("fault") in ("disk_full", "disk_fails") for node in cluster["nodes"]):
+    if any(node["fault"] in ("disk_full", "disk_fails") for node in cluster["nodes"]):
         return "Survives no further failure until all disks can take more."
     if all(node["is_alive"] for node in cluster["nodes"]):
         return "Survives no further failure until all have the data."
     return "Survives no further failure: start the nodes that do not answer, or replace them."
 
 
-@nodes.command("spread", help="The earlier name of shard.")
 @nodes.command()
 def shard(
     url: Url,
@@ -421,7 +419,7 @@ def remove(url: Url, node: Node) -> None:
         if not has_node(before) or has_node(ask(target, "status")):
             raise
     typer.echo(f"node {node} does not belong to the cluster any more")
-    if sharding := before.get("spread"):
+    if sharding := before["spread"]:
         _warn_after_removal(node, len(before["nodes"]) - 1, sharding)
 
 

@@ -70,7 +70,7 @@ def compared_groups(url: str) -> dict[int, dict[int, str | None]]:
     """Like compared() for the groups of sharded tables: by group, the digest of each node that holds it."""
     text = url if "://" in url else f"phantomdb://{url}"
     status, parts = ask(nodes_at(text), "status"), split_url(text)
-    if not status.get("spread"):
+    if not status["spread"]:
         return {}
     positions = ask(nodes_at(text), "group_moments")
     found: dict[int, dict[int, str | None]] = {

@@ -68,8 +68,8 @@ _CONTROL = (Effect.BEGINS, Effect.COMMITS, Effect.ROLLS_BACK)
 _ISOLATION = "default_transaction_isolation"
 # The attributes of a Connection that belong to its session at one server.
 _OF_THE_SESSION = (
-    *("identity", "transport", "_patience", "_welcome", "version", "statements", "results", "_forgotten", "number"),
-    *("_interrupted", "_abandoned", "_is_in_doubt", "is_borrowed", "can_lend", "routes_by_policies"),
+    *("identity", "transport", "_patience", "_welcome", "statements", "results", "_forgotten", "number"),
+    *("_interrupted", "_abandoned", "_is_in_doubt", "is_borrowed", "is_at_node"),
 )
 
 Beginning = tuple[object, ...]  # the call that has begun a transaction
@@ -109,8 +109,7 @@ class Connection:
         self.delegate: Connection | None = None  # runs this session's call at another node
         self.lender: Connection | None = None  # has this one's own session, while its transaction is at another node
         self.is_borrowed = is_routed  # the session runs statements for others, and keeps no values of sequences
-        self.can_lend = False  # the server knows such sessions
-        self.routes_by_policies = False
+        self.is_at_node = False  # its server belongs to a cluster
         self.snapshot_timestamp = 0  # of the transaction of the call "begin"
         self._beginning: tuple[int, Beginning] = -1, ()  # with the number of that call
         self._dialer, self.driver, self.turn = dialer, driver, driver.new_turn()
@@ -118,7 +117,6 @@ class Connection:
         self.identity = os.urandom(SESSION_BYTES)
         self.transport: Transport | None = None
         self._patience: Patience = within(None)  # open() sets the real one
-        self.version = 0  # of the protocol, as agreed with the server
         self.statements: dict[str, Statement] = {}
         self.notices: Sequence[str] = ()  # of the last SQL
         self.unread: list[GraphqlResponse] = []  # the failed mutations of its transaction; see responses.py
@@ -225,8 +223,7 @@ class Connection:
                 "one_session": self._dialer.target.is_session,
             },
         )
-        self.transport, self.version, self.can_lend = transport, self._welcome.version, self._welcome.can_lend
-        self.routes_by_policies = self._welcome.routes_by_policies
+        self.transport, self.is_at_node = transport, bool(self._welcome.nodes)
         self._patience = Watch(self._dialer, self.driver, self._welcome).wait
         session.reported, self._is_in_doubt = 0, False
         if self._welcome.is_spread and not self._routes.are_used:

@@ -12,7 +12,6 @@ docs/reference/protocol-failover.md has the rule, under "Silence and slowness".
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import fcntl
 import itertools
@@ -39,6 +38,7 @@ ASK_PAUSE_S = 0.1
 ASK_TIMEOUT_S, LONGEST_ASK_TIMEOUT_S = 0.5, 2.0
 SILENCE_MAX_S = 60.0
 HINTS_MAX = 5  # redirects before pausing between them
+TOO_OLD = "PhantomDB 0.1.", "PhantomDB 0.2.", "PhantomDB 0.3."  # how such a server names itself
 HINT_PAUSE_S = 0.05
 UNREACHABLE_S = 30.0  # for so long followers are told of a server that could not be reached
 ELECTION_TIMEOUT_S = 5.0  # for finding a leader
@@ -156,19 +156,13 @@ class Dialer:
             if answer[1] == Failure.status:
                 raise error_of(Failure.of(answer).error)
             welcome = Welcome.of(Done.of(answer).value)
-            if self.target.identity and not welcome.has_roles:
-                raise FeatureNotSupported("this server is too old for sessions with a role or claims")
+            if welcome.server.startswith(TOO_OLD):
+                raise FeatureNotSupported(f"{welcome.server} is too old for this client: upgrade the server first")
             if self.is_cluster and not welcome.nodes:  # it has lost its disk, and come back as an empty database
                 raise transport.lost("it is no longer a node of the cluster")
         except BaseException:
             transport.close()
             raise
-        if welcome.address is None and welcome.nodes:  # a node of version 1
-            with contextlib.suppress(OSError):
-                place = transport.socket.getpeername()[:2]
-                welcome.address = next(
-                    (node for node, _ in welcome.nodes if host_of(node) in (place, server.address)), None
-                )
         transport.message_bytes_max = welcome.message_bytes_max
         return transport, welcome
 

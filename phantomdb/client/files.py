@@ -11,7 +11,7 @@ import os
 import re
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from msgspec.structs import asdict
@@ -32,9 +32,6 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 PIECE_BYTES = 4 << 20
 TRIES = 5  # when the server is lost meanwhile
-UPLOADS_VERSION = 2  # of the protocol: from then on scripts, loads and whole calls may be uploaded
-SEARCH_PATH_VERSION = 3  # from then on a load or import may leave out the schema, and a load may create its table
-OLD_SCHEMA = "public"  # for earlier servers
 _COPY = re.compile(r"\bcopy\b", re.IGNORECASE)
 _READER = re.compile(r"\bread_(?:file|csv|json|parquet)\b", re.IGNORECASE)
 Report = Callable[[int], None]  # bytes so far
@@ -56,7 +53,7 @@ async def copy(connection: Connection, text: str, parameters: Parameters) -> Row
     server will report."""
     if _COPY.search(text) is None or Effect.COPIES not in (effects := effects_of(text)):
         return None
-    if connection.version >= UPLOADS_VERSION and (paths := _paths_of(text, parameters)):
+    if paths := _paths_of(text, parameters):
         return await _run_script(connection, text, parameters, paths, is_alone=len(effects) == 1)
     if len(effects) > 1 or (one := _copy_of(text, parameters)) is None:
         return None
@@ -197,11 +194,8 @@ async def download_part(connection: Connection, number: int, size: int, file: IO
 
 async def call_in_bulk(connection: Connection, *call: object) -> Message:
     """Connection.call() for many rows or documents, which are uploaded if they do not fit into a message."""
-    try:
+    with suppress(CallTooLarge):
         return await connection.call(*call)
-    except CallTooLarge:
-        if connection.version < UPLOADS_VERSION:
-            raise
     file = io.BytesIO(packed([0, *call]))
     return await with_upload(connection, [file], lambda number, _: connection.call("uploaded", number))
 
@@ -291,8 +285,7 @@ async def import_(
 
     started = time.perf_counter()
     dialect = asdict(job.form)
-    schema = job.name.schema or ("" if connection.version >= SEARCH_PATH_VERSION else OLD_SCHEMA)
-    sent = asdict(job) | {"path": "", "form": dialect, "name": [schema, job.name.name]}
+    sent = asdict(job) | {"path": "", "form": dialect, "name": [job.name.schema or "", job.name.name]}
     answer: Any = Imported.of(
         await with_upload(connection, [file], lambda number, _: connection.call("import", number, sent), report)
     )

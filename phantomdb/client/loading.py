@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import IO, TYPE_CHECKING, Any, Unpack
 
-from phantomdb.client import files, statements
+from phantomdb.client import files
 from phantomdb.client.connection import Connection
 from phantomdb.client.upkeep import value_of
 from phantomdb.protocol.errors import AnswerLost
@@ -43,24 +43,17 @@ async def load(
 
     from phantomdb.core.files.arguments import check_load
     from phantomdb.core.files.formats.frames import reader_of
-    from phantomdb.core.files.loading.load import column_definitions
-    from phantomdb.core.files.names import Name
 
     check_load(columns, dialect, is_file=False)
     reader = await connection.driver.slowly(reader_of, data)
     named = None if columns is None else list(columns)
-    where: tuple[str | bool, ...] = (schema or "", create)
-    if connection.version < files.SEARCH_PATH_VERSION:
-        name = Name(schema or files.OLD_SCHEMA, table)
-        where = (name.schema,)
-        if create:
-            await statements.sql(connection, f"CREATE TABLE IF NOT EXISTS {name} ({column_definitions(reader, named)})")
+    where = schema or "", create
     with tempfile.SpooledTemporaryFile(IN_MEMORY_BYTES) as file:
         row_count = await connection.driver.slowly(_write, reader, file)
         is_large = file.tell() > ONE_CALL_BYTES
         file.seek(0)
         with suppress(AnswerLost):  # all rows were added, or the error would differ
-            if is_large and connection.version >= files.UPLOADS_VERSION:
+            if is_large:
                 row_count = await files.with_upload(
                     connection, [file], lambda number, _: value_of(connection, "load", table, number, named, *where)
                 )

@@ -152,7 +152,7 @@ class Routes:
 
     async def _move_transaction(self, home: Connection, address: str, beginning: Beginning) -> None:
         """Begins the transaction of `home` anew at another node, by the call that has begun it."""
-        if not home.can_lend or (connection := await self._borrow(address, home)) is None:
+        if (connection := await self._borrow(address, home)) is None:
             return
         kind = home.session.transaction
         try:
@@ -209,7 +209,7 @@ class Routes:
 
     async def _node_for(self, home: Connection, subject: Subject, values: Values) -> str | None:
         """Returns the address of the best node for these values, or None if there is none."""
-        if not (home.is_open and (home.can_lend or home.session.is_plain)):
+        if not home.is_open:
             return None
         route, leaders, now_s = self._routes.get(hash(subject)), self._leaders, time.monotonic()
         if route is None and isinstance(subject, str):  # many texts never come again
@@ -230,14 +230,10 @@ class Routes:
     async def _ask(
         self, home: Connection, subject: Subject, values: Values, before: _Route | None
     ) -> tuple[_Route, Sequence[str | None]]:
-        call = ("route", subject, values) if isinstance(subject, str) else ("collection_route", *subject)
+        call = ("route", subject, values, True) if isinstance(subject, str) else ("collection_route", *subject)
         columns, leaders, named = None, self._leaders, []
-        flags = [True] * (home.can_lend + (home.routes_by_policies and isinstance(subject, str)))
-        if home.can_lend or not isinstance(subject, str) or isinstance(values, list | tuple):
-            with suppress(NotSendable):
-                columns, leaders, *named = Done.value_of(await home.call(*call, *flags))
-        if columns is not None and not isinstance(subject, str):  # an older node has a number for _id
-            columns = [(field or "_id", kind) for field, kind in columns]
+        with suppress(NotSendable):
+            columns, leaders, *named = Done.value_of(await home.call(*call, True))
         lasts_s = FRESH_S if all(leaders) else ELECTION_S
         if columns is not None:
             route = _Route(hash_slot_function(columns), lasts_s)
@@ -263,12 +259,11 @@ class Routes:
         pool, connection, wanted = self._pool_of(address), None, home.session
         try:
             connection = pool.take_idle() or await pool.take()
-            if connection.can_lend or not home.can_lend:  # an older node would keep what a statement leaves
-                session = connection.session
-                if (session.settings, session.isolation) != (wanted.settings, wanted.isolation):
-                    await connection.call("lend", wanted.settings, wanted.isolation)
-                    session.settings, session.isolation = wanted.settings, wanted.isolation
-                return connection
+            session = connection.session
+            if (session.settings, session.isolation) != (wanted.settings, wanted.isolation):
+                await connection.call("lend", wanted.settings, wanted.isolation)
+                session.settings, session.isolation = wanted.settings, wanted.isolation
+            return connection
         except PhantomError:  # as from a node that has too many connections
             pass
         except BaseException:

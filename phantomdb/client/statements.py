@@ -22,7 +22,6 @@ from phantomdb.protocol.errors import NotSendable
 from phantomdb.protocol.types import type_of_wire
 
 Parameters = Sequence[object] | Mapping[str, object]
-_CHANGES = ("INSERT", "UPDATE", "DELETE", "MERGE")  # tags
 _ROUTED = (list, tuple, dict)  # parameters that are sent as they are
 _ABOUT_ROWS = re.compile(r"\s*(SELECT|WITH|INSERT|UPDATE|DELETE|MERGE|TABLE|DO)\b", re.IGNORECASE)
 
@@ -34,7 +33,7 @@ async def sql(connection: Connection, text: str, parameters: Parameters = ()) ->
     if isinstance(parameters, _ROUTED) and parameters:
         return await routes.run(_sql, connection, text, parameters, text, parameters)
     was_outside = connection.session.transaction is NONE
-    if isinstance(parameters, _ROUTED) and connection.routes_by_policies and _ABOUT_ROWS.match(text):
+    if isinstance(parameters, _ROUTED) and _ABOUT_ROWS.match(text):
         return await routes.run(_sql, connection, text, parameters, text, parameters)
     result = await _sql(connection, text, parameters)
     if was_outside and result.tag == "BEGIN" and ";" not in text:
@@ -90,8 +89,7 @@ def _described(connection: Connection, text: str, answer: Rows) -> Statement:
 
 
 def _rest_of(connection: Connection, answer: Rows, number: int) -> Rest:
-    has_written = bool(answer.state & State.HAS_WRITTEN) or answer.tag.startswith(_CHANGES)  # all that old servers tell
-    return Rest(connection, number, has_written=has_written)
+    return Rest(connection, number, has_written=bool(answer.state & State.HAS_WRITTEN))
 
 
 async def _again(
@@ -125,7 +123,7 @@ async def rows(connection: Connection, text: str, parameters: Parameters = ()) -
 
 async def many(connection: Connection, text: str, parameters: Sequence[Parameters]) -> int:
     """Runs a change for each row of parameters, and returns the number of changed rows."""
-    if connection.can_lend and connection.routes is not None and connection.routes.are_used and parameters:
+    if connection.routes is not None and connection.routes.are_used and parameters:
         return (await executemany(connection, text, parameters)).row_count
     files.refuse_readers(text, parameters, "executemany", "run the statement for each row")
     count: int = Done.of(await files.call_in_bulk(connection, "many", text, parameters)).value

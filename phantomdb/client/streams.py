@@ -6,7 +6,6 @@ from __future__ import annotations
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from types import SimpleNamespace
 from typing import Any, Generic, Self, TypeVar
 
@@ -17,7 +16,7 @@ from phantomdb.client.statements import response_of
 from phantomdb.client.states import NONE
 from phantomdb.client.upkeep import value_of
 from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
-from phantomdb.core.errors import FeedLost, InvalidArgument
+from phantomdb.core.errors import FeedLost
 from phantomdb.core.frontends.responses import GraphqlResponse
 from phantomdb.core.notifications.messages import Notification
 from phantomdb.core.query.live.queries import LiveUpdate, RowStep
@@ -68,8 +67,7 @@ class Feed(Generic[T]):
     async def open(self, pool: Pool) -> Self:
         caller, self._caller = self._caller, None
         if pool.target.is_session and caller is not None and caller.session.transaction is not NONE:
-            with suppress(InvalidArgument):  # a server of 0.3.0 does not tell what a transaction has set
-                self._settings = await caller.driver.in_turn(caller.turn, value_of, caller, "settings")
+            self._settings = await caller.driver.in_turn(caller.turn, value_of, caller, "settings")
         self.connection = await pool.take(self._settings)
         try:
             self._number = await self.subscribe(self.connection)

@@ -82,7 +82,7 @@ class Transaction(Source):
                 and (beside.session.holds_state or beside.session.is_lost)
             ):
                 await beside.require_state()
-            elif connection.can_lend:
+            elif connection.is_at_node:
                 snapshot = 0 if is_repeated or isolation == "read committed" else Done.value_of(answer)
                 connection.note_beginning("begin", isolation, turn, holds, *[snapshot] * bool(snapshot))
         except BaseException:

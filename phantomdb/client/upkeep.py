@@ -68,6 +68,4 @@ async def checkpoint(
     """Copies the database, as it is now or was at `as_of`, to `path` on the server's machine. `since` is an earlier
     copy there, whose files it shares."""
     arguments = [os.path.abspath(os.fspath(path)), since and os.path.abspath(os.fspath(since)), as_of]
-    while arguments[-1] is None:  # older servers take fewer
-        arguments.pop()
     await connection.call("database", "checkpoint", *arguments)

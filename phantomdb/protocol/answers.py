@@ -29,7 +29,7 @@ class State(IntFlag):
     IN_TRANSACTION = 1  # in one that BEGIN started
     FAILED = 2  # instead of IN_TRANSACTION: only ROLLBACK is possible
     HOLDS_STATE = 4  # a new session would lack its temporary objects, locks or cursors
-    # Version 2, inside a transaction:
+    # Inside a transaction:
     HOLDS_AFTER_END = 8  # it has locks or prepared statements that even a rollback leaves
     HOLDS_AFTER_COMMIT = 16  # a commit may leave temporary objects, cursors or changed settings
     NEW_ROUTES = 32  # not of the session: tables have been sharded, or groups have other leaders
@@ -74,13 +74,10 @@ class Welcome(Struct):
     role: str = ""
     nodes: Sequence[tuple[str, str | None]] = ()  # of a cluster: host:port and public key
     address: str | None = None  # this node's, as `nodes` has it
-    leader: str | None = None  # the leader's; None from a node of an older version
+    leader: str | None = None  # the leader's, if this node knows it
     down: Sequence[str] = ()  # the nodes that do not answer this one
     is_spread: bool = False  # the cluster has groups
     message_bytes_max: int = MESSAGE_BYTES_MAX
-    has_roles: bool = False  # it has taken the greeting's role and claims
-    can_lend: bool = False  # it knows "lend" and "keep", and has routes for all statements
-    routes_by_policies: bool = False  # its "route" takes that argument
 
     @classmethod
     def of(cls, value: dict[str, Any]) -> Self:

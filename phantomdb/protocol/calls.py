@@ -3,7 +3,7 @@
 The server checks each message against this before it runs it, docs/make_protocol.py writes the manual's page from it,
 and a test of the client for Node reads it. The texts are Markdown for that page.
 
-Released clients pass some of a program's values on as they are, so types are no narrower than what has worked.
+Clients pass some of a program's values on as they are, so types are no narrower than what has worked.
 """
 
 from __future__ import annotations
@@ -28,13 +28,11 @@ AsOf = Annotated[Any, "timestamp, time or nil"]
 class Greeting(TypedDict, total=False):
     """The argument of `hello`."""
 
-    version: Required[Annotated[int, "the highest that the client supports"]]
+    version: Required[Annotated[int, "the highest that the client supports, at least 3"]]
     key: Annotated[str | None, "a server without keys ignores it"]
     database: Annotated[str | None, "by default `main`"]
-    role: Annotated[
-        str | None, 'the session starts [in this role](../guides/access.md); the answer must have "has_roles"'
-    ]
-    claims: Annotated[str | dict[str, Any] | None, "as JSON, for policies; the same holds"]
+    role: Annotated[str | None, "the session starts [in this role](../guides/access.md)"]
+    claims: Annotated[str | dict[str, Any] | None, "as JSON, for policies"]
     settings: Annotated[dict[str, str] | None, "as `rows` has given them"]
     one_session: Annotated[
         Flag, "`begin` uses the connection's session, not a new one; each SET is answered with settings"
@@ -102,10 +100,9 @@ class Call:
         takes_more: bool = False,
         may_write: bool = False,
         needs_hello: bool = True,
-        since: int = 1,
     ) -> None:
         self.name, self.arguments, self.optional, self.answer = name, arguments, optional or {}, answer
-        self.takes_more, self.may_write, self.needs_hello, self.since = takes_more, may_write, needs_hello, since
+        self.takes_more, self.may_write, self.needs_hello = takes_more, may_write, needs_hello
         self.words = {at: word for at, (word, kind) in enumerate(arguments.items()) if kind is WORD}
 
     @property
@@ -244,12 +241,11 @@ SECTIONS: dict[str, list[Call]] = {
     "Files": [
         Call("upload", {"file": int | None, "data": bytes}, "`done` file: nil starts a new one, a number appends"),
         Call("download", {"file": int, "size": int}, "`done` bytes; fewer than requested are its end"),
-        Call("drop_file", {"file": int}, "`done`", since=3),
+        Call("drop_file", {"file": int}, "`done`"),
         Call(
             "load",
             {"table": str, "data": bytes | int, "columns": list[str] | None, "schema": str},
-            "`done` count. The data is an Arrow stream, or since version 2 a file. Version 3 adds create, and an empty"
-            " schema for the search path",
+            "`done` count. The data is an Arrow stream, or a file. An empty schema means the search path",
             optional={"create": Flag},
             may_write=True,
         ),
@@ -278,15 +274,13 @@ SECTIONS: dict[str, list[Call]] = {
             },
             "`rows`. The text's COPYs name the client's paths. The file has those that are read, with these sizes",
             may_write=True,
-            since=2,
         ),
-        Call("written", {}, "`done` file, [[path, size], ...]: what the last `script` has written", since=2),
+        Call("written", {}, "`done` file, [[path, size], ...]: what the last `script` has written"),
         Call(
             "uploaded",
             {"file": int},
             "that of the call in the file, a message of up to 2 GiB: `many`, `documents` or `kv`",
             may_write=True,
-            since=2,
         ),
     ],
     "Subscriptions": [
@@ -306,7 +300,6 @@ SECTIONS: dict[str, list[Call]] = {
             "about: whether it begins with the whole result. Items: responses as JSON. A refusal is `graphql_failed`,"
             ' with "errors_json"',
             optional=_GRAPHQL,
-            since=3,
         ),
         Call(
             "subscribe",
@@ -318,7 +311,6 @@ SECTIONS: dict[str, list[Call]] = {
             "subscribe",
             {"consumer": WORD, "name": str, "tables": list[str] | None, **_SINCE},
             "as `changes`, for a [consumer](../guides/consumers.md); SQL's `pg_acknowledge` moves it",
-            since=3,
         ),
         Call(
             "subscribe",
@@ -343,7 +335,7 @@ SECTIONS: dict[str, list[Call]] = {
             "`done`; on the server's machine",
             optional={"earlier copy": str | None, "as of": AsOf},
         ),
-        Call("copy_database", {}, "as `written`: the files of a copy", optional={"as of": AsOf}, since=3),
+        Call("copy_database", {}, "as `written`: the files of a copy", optional={"as of": AsOf}),
         Call(
             "access",
             {"role": str | None, "schemas": list[str], "routes": list[str]},

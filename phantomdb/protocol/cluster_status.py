@@ -1,11 +1,11 @@
 """The answer to the question "status" as a client receives it, for type checkers.
 
-server/cluster/status.py makes the answer, and explains its members. Older servers leave out those that are NotRequired.
+server/cluster/status.py makes the answer, and explains its members.
 """
 
 from __future__ import annotations
 
-from typing import NotRequired, TypedDict
+from typing import TypedDict
 
 
 class NodeStatus(TypedDict):
@@ -17,11 +17,11 @@ class NodeStatus(TypedDict):
     is_alive: bool
     silent_s: float | None
     lag_s: float | None
-    problem: NotRequired[str | None]
-    compared_s: NotRequired[float | None]
-    zone: NotRequired[str | None]
-    fault: NotRequired[str | None]
-    app: NotRequired[str | None]
+    problem: str | None
+    compared_s: float | None
+    zone: str | None
+    fault: str | None
+    app: str | None
 
 
 class ReplicaStatus(TypedDict):
@@ -82,5 +82,5 @@ class ClusterStatus(TypedDict):
     survives: int | None
     format: int
     nodes: list[NodeStatus]
-    spread: NotRequired[ShardingStatus | None]
-    cut_links: NotRequired[list[tuple[int, int]]]
+    spread: ShardingStatus | None
+    cut_links: list[tuple[int, int]]

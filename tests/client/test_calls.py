@@ -403,7 +403,7 @@ def test_another_client_of_zeromq_is_understood(tmp_path: Path) -> None:
         server.start()
         dealer.linger, dealer.rcvtimeo = 0, 10_000
         dealer.connect(f"tcp://127.0.0.1:{listener.getsockname()[1]}")
-        for call in ([1, "hello", {"version": 1}], [2, "sql", "SELECT 1 + ?", [1]], [3, "sql", "SELECT nothing", []]):
+        for call in ([1, "hello", {"version": 3}], [2, "sql", "SELECT 1 + ?", [1]], [3, "sql", "SELECT nothing", []]):
             dealer.send(msgpack.packb(call))
         answers = [msgpack.unpackb(dealer.recv()) for _ in range(3)]
         assert [answer[:2] for answer in answers] == [[1, "done"], [2, "rows"], [3, "error"]]
@@ -433,7 +433,7 @@ def test_a_queued_statement_can_be_cancelled_before_it_starts(tmp_path: Path) ->
         link = Link(str(tmp_path / "socket"))
         text = "SELECT pg_advisory_lock(1)"
         calls = [
-            [1, "hello", {"version": 1}],
+            [1, "hello", {"version": 3}],
             [2, "sql", text],
             [3, "sql", text],
             [0, "cancel", 3],

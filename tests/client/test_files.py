@@ -13,7 +13,7 @@ import pytest
 
 import phantomdb
 from phantomdb import dbapi
-from phantomdb.client import dialing, files
+from phantomdb.client import files
 from phantomdb.core.errors import FileMissing, LimitExceeded
 from phantomdb.frontends.sql.utility import copy
 from tests.support.server.relays import Relay, Served
@@ -121,13 +121,3 @@ def test_a_call_that_is_too_large_is_refused_and_ends_nothing(served: Served, db
             with pytest.raises(LimitExceeded, match="1,000 bytes"):
                 call()
     assert served.ids() == [1]
-
-
-def test_version_1_of_the_protocol_still_loads_and_copies(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(dialing, "VERSION", 1)
-    with phantomdb.connect(served.url) as db, db.changes(["item"]) as changes:
-        assert db._connection().version == 1 and changes.next(0) is None
-        assert db.sql("COPY item FROM 'one.csv' CSV").row_count == 2
-        assert db.load("item", pa.table({"id": range(3, 10_003), "n": range(10_000)})) == 10_000
-        db.sql("COPY (SELECT count(*) FROM item) TO 'new.csv'")
-    assert Path("new.csv").read_text() == "10002\n"

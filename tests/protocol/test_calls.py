@@ -51,6 +51,22 @@ def ask(stranger: Ask) -> Ask:
     return stranger
 
 
+OF_0_3 = {"version": 3, "session": bytes(16), "arrow": True, "json_text": True, "resumes": False, "borrowed": False}
+
+
+@pytest.mark.parametrize("greeting", [{"version": 1}, {"version": 2}, OF_0_3], ids=["0.1.0", "0.2.0", "0.3.0"])
+def test_a_client_of_an_old_release_is_told_to_upgrade(stranger: Ask, greeting: dict[str, Any]) -> None:
+    kind, error = stranger("hello", greeting)
+    assert (kind, error["code"]) == ("error", "invalid_argument") and "upgrade the client" in error["message"]
+    assert stranger("hello", OF_0_3 | {"resends_sql": False})[0] == "done"
+
+
+def test_the_client_refuses_a_server_of_an_old_release(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("phantomdb.server.node.calls.__version__", "0.3.0")
+    with pytest.raises(phantomdb.errors.FeatureNotSupported, match=r"0\.3\.0 is too old .* upgrade the server"):
+        phantomdb.connect(url)
+
+
 def test_the_server_has_a_method_for_each_declared_call_and_no_other() -> None:
     methods = {name.removeprefix("call_"): getattr(Calls, name) for name in dir(Calls) if name.startswith("call_")}
     assert methods.keys() | {"cancel"} == {call.name for call in calls.CALLS}

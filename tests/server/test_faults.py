@@ -59,7 +59,7 @@ def test_a_call_that_is_too_large_gets_an_error_in_its_turn(serve: Serve, is_enc
     server = serve(body_bytes_max=1000)
     server.loop.secret = curve.new_key()
     with closing(Link(server.node, curve.public_key(server.loop.secret) if is_encrypted else None)) as link:
-        link.send([1, "hello", {"version": 1, "key": server.keys["writer"]}])
+        link.send([1, "hello", {"version": 3, "key": server.keys["writer"]}])
         assert link.answer(1)[2]["message_bytes_max"] == 1000
         for number, size in enumerate((10, 1000, 3_000_000, 10), 2):
             link.send([number, "kv", "put", b"key", bytes(size)])

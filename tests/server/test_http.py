@@ -137,7 +137,7 @@ def test_figures_that_only_grow_are_counters(serve: Serve) -> None:
     text = serve().client(Http).http.get("/metrics").text
     types = {sample.name: family.type for family in text_string_to_metric_families(text) for sample in family.samples}
     assert types["phantomdb_store_commits_total"] == types["phantomdb_store_flushes_total"] == "counter"
-    assert types["phantomdb_store_memtables"] == "gauge" and "phantomdb_store_commits" in types
+    assert types["phantomdb_store_memtables"] == "gauge" and "phantomdb_store_commits" not in types
 
 
 # -------------------------------------------------------------------- an end that is sent again

@@ -9,6 +9,7 @@ import type { Server, Target } from "./target.js";
 import { decode, encode } from "./values.js";
 
 const VERSION = 3; // of the protocol
+const TOO_OLD = /^PhantomDB 0\.[123]\./; // how such a server names itself
 const CONNECT_MS = 10_000;
 const PING_MS = 250, PONG_MS = 750;
 const IN_BULK = ["many", "documents", "kv"]; // the calls that may be sent as a file
@@ -19,15 +20,15 @@ export interface CallOptions {
   signal?: AbortSignal;
 }
 
-/** What a server says of itself. All of it comes from the nodes of a cluster. */
+/** What a server says of itself. All but its release comes from the nodes of a cluster. */
 export interface About {
+  server?: string;
   nodes?: [string, string | null][];
   address?: string;
   leader?: string | null;
   /** The nodes that do not answer it. */
   down?: (string | null)[];
   is_spread?: boolean;
-  has_roles?: boolean;
 }
 
 /** What SET has changed in a session. */
@@ -86,8 +87,8 @@ export class Connection {
         version: VERSION, key, database, unreachable, ...identity, ...(session && { session, settings }),
       };
       const about = (await this.ask(0, "hello", [greeting]))[1] as About;
-      if (identity && !about.has_roles) {
-        const message = "this server is too old for sessions with a role or claims";
+      if (TOO_OLD.test(about.server ?? "")) {
+        const message = `${about.server} is too old for this client: upgrade the server first`;
         throw new PhantomError({ code: "feature_not_supported", message });
       }
       this.address = about.address;

@@ -165,6 +165,14 @@ test("an answer that cannot be read fails its call alone", async () => {
   fake.close();
 });
 
+test("a server of an old release is refused with advice", async () => {
+  const fake = new Router();
+  await fake.bind("tcp://127.0.0.1:*");
+  void fake.receive().then(([peer]) => fake.send([peer!, encode([0, "done", { server: "PhantomDB 0.3.0" }])]));
+  await assert.rejects(connect(fake.lastEndpoint!.replace("tcp", "phantomdb")), /upgrade the server first/);
+  fake.close();
+});
+
 test("many calls at a time in a transaction", async () => {
   const all = await db.transaction(
     (txn) => Promise.all(Array.from({ length: 1500 }, (_, n) => txn.sql("SELECT ?", [n]))));

@@ -46,7 +46,7 @@ before(async () => {
   const first = new URL(servers[0]!.url).host;
   for (const name of [1, 2]) servers.push(await serve(`${folder}/${name}`, "0", "--join", first));
   db = await connect((await settled(servers)).url); // before tables are spread
-  await cluster(servers, "spread");
+  await cluster(servers, "shard");
   await db.sql("CREATE TABLE item (name text, id bigint PRIMARY KEY) PARTITION BY HASH (id)");
   await db.sql("CREATE COLLECTION notes PARTITION BY HASH (_id)");
   home = asked.address!;

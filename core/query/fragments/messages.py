@@ -25,7 +25,7 @@ class Session(Struct, frozen=True, array_like=True):
 
     now: datetime
     timezone: str
-    styles: tuple[str, ...] | None  # the fields of Styles that 0.3.0 knows; the others do not concern reading
+    styles: tuple[str, ...] | None  # the fields of Styles that concern reading
 
 
 class Start(Struct, frozen=True, array_like=True, tag=0):

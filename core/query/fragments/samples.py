@@ -20,7 +20,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog import codec
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors import InvalidArgument, PhantomError
+from phantomdb.core.errors import PhantomError
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD
 from phantomdb.core.query.fragments.messages import WRITES_BYTES, Declined, Sample, Sampled
 from phantomdb.core.query.fragments.portable import table_for_groups
@@ -57,7 +57,7 @@ def sample_in_groups(
         return None
     try:
         row_count, rows = _Sampling(ranges, table, [ROW_KEY, *numbers]).of_table()
-    except (Declined, HashSlotsMoved, InvalidArgument, DecodeError):  # InvalidArgument: a leader of an older version
+    except (Declined, HashSlotsMoved, DecodeError):
         return None
     return row_count, [row[1:] for row in sorted(rows, key=lambda row: row[0])]
 

@@ -20,7 +20,7 @@ WRITE_BYTES = 300  # what a write counts besides its key and value, as in the en
 PAGE_BYTES = 8 << 20  # of one answer; a commit is never divided
 BATCH_BYTES_MAX = 256 << 20  # of one commit in one group: it has to fit into a message
 PLACES = 32  # in the log, at which readers are likely to go on
-# The start of the range in a request for changes that skips moved rows. Older releases see only its keyspace.
+# The start of the range in a request for changes that skips moved rows.
 UNMOVED_ROWS = b"t\0"
 _NEVER = (1 << 64) - 1
 

@@ -91,7 +91,7 @@ FIRST_ANSWERS_S = 1.0  # how long a start waits for the other nodes, if it has t
 ELECTION_S = 1.8  # after the loss of a leader, calls wait so long for the next one, at the default timeout
 SLOW_ELECTION_S = 10.0  # ... while this node is connected to a majority, which is sure to elect one
 CATCH_UP_S = 4.0  # how long a call waits until this node has all commits
-ATTEMPT_S = 0.4  # between checks meanwhile whether there still is a leader
+ATTEMPT_S = 0.4  # for a call in the node's loop
 PAUSE_S = 0.02
 GOODBYE_S = 1.0  # for the hand-over of what a node still leads when it closes
 EXCHANGE = Method("gossip.exchange", tuple[int, bytes, bytes], tuple[int, bytes, bytes])  # "places", on a detour
@@ -146,11 +146,11 @@ class Member(MemberView):
         self._has_lost_follower = False
         self.transactions.serve_blocking(EXCHANGE, lambda _node, side: self._exchange(*side))
         self.transactions.serve_blocking(RESTRICT, lambda _node, _request: restrict(served.database.store.home))
-        self._options = SharedOptions(served, identity, self.node.raft, self.transactions)
+        self._options = SharedOptions(served, self.node.raft, self.transactions)
         serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
         sessions = Sessions(self.node, self.transactions, self._following, self._note_lost_follower)
         WeakLockCollector(self.transactions, sessions)
-        self._activity = ClusterActivity(self.transactions, lambda: served.database.queries, identity.is_upgraded)
+        self._activity = ClusterActivity(self.transactions, lambda: served.database.queries)
         catch_up = partial(self._current_term, False, 0.0, False)
         self.group_backups = GroupBackups(
             self.transactions, self.router.owners, lambda: served.database.queries, catch_up
@@ -275,7 +275,7 @@ class Member(MemberView):
                 time.sleep(PAUSE_S)
                 deadline = min(time.monotonic(), began + SLOW_ELECTION_S * self._slowness) + CATCH_UP_S
                 continue
-            if not raft.leader or not (self.leads or reads_anywhere or (self.runs_anywhere and not needs_leader)):
+            if not raft.leader or not (self.leads or reads_anywhere or not needs_leader):
                 raise self.elsewhere()
             if raft.is_recovering:
                 raise self.elsewhere("this node has lost commits, and is getting them again")
@@ -286,8 +286,6 @@ class Member(MemberView):
                 self._fresh_at = max(self._fresh_at, began)
                 if term.leads or (term.is_remote and not term.is_over and (reads_anywhere or not needs_leader)):
                     return term
-                if reads_anywhere and not self.runs_anywhere:
-                    return None
             if time.monotonic() > deadline and raft.leader:
                 raise self.elsewhere("this node has not caught up with the cluster yet")
             time.sleep(PAUSE_S)
@@ -303,17 +301,9 @@ class Member(MemberView):
             time.sleep(PAUSE_S)
 
     def _catch_up(self) -> Term:
-        if not self.runs_anywhere:
-            term = self.term
-            self.node.catch_up(ATTEMPT_S)
-            return term
         term = self._following.term()
         self.transactions.catch_up(CATCH_UP_S)
         return term
-
-    @property
-    def runs_anywhere(self) -> bool:
-        return self.router.attach(self.node.log.store)
 
     @property
     def is_sharded(self) -> bool:
@@ -402,7 +392,6 @@ class Member(MemberView):
         return until_multiple(time.monotonic(), CALM_TICK_S)
 
     def _look_after_database(self) -> None:
-        self.router.attach(self.node.log.store)
         self.node.log.store.raise_format(self.allowed_format())  # the leader may define what only it has
         self._resume_upkeep()
         if self.node.root.is_leading:

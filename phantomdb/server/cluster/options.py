@@ -15,7 +15,6 @@ from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.options import STORED, Options, StoredValue
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.identity import Identity
     from phantomdb.cluster.raft import Raft
     from phantomdb.cluster.transactions.service import Transactions
     from phantomdb.server.cluster.served import ServedDatabase
@@ -29,8 +28,8 @@ class SharedOptions:
 
     pause_s = 1.0
 
-    def __init__(self, served: ServedDatabase, identity: Identity, root: Raft, transactions: Transactions) -> None:
-        self._served, self._identity, self._root, self._transactions = served, identity, root, transactions
+    def __init__(self, served: ServedDatabase, root: Raft, transactions: Transactions) -> None:
+        self._served, self._root, self._transactions = served, root, transactions
         self._mutex = threading.Lock()  # one change at a time
         self._named = served.options.to_store  # until the leader has them
         transactions.serve_blocking(CHANGE, self._change)
@@ -51,6 +50,6 @@ class SharedOptions:
         store.follow_options()
         if store.stored != before:
             log.info("cluster", extra={"facts": {"options": dict(store.stored.values)}})
-        if self._named and self._identity.is_upgraded(leader := self._root.leader):
+        if self._named and (leader := self._root.leader):
             self._transactions.ask(leader, CHANGE, dict(self._named))
             self._named = {}

@@ -39,7 +39,7 @@ class Rebuilding:
         return self._gossip.conditions.differing() | ({self._identity.replica} if self._identity.differs else set())
 
     def comparable(self, nodes: set[int]) -> set[int]:
-        return {node for node in nodes - self.differing() if self._identity.is_upgraded(node)}
+        return nodes - self.differing()
 
     def condemn(self) -> None:
         """Mark this node's data as wrong. The node serves no client until its database has been replaced, not even

@@ -43,7 +43,7 @@ class TemporaryTables:
 
     @property
     def outlive_terms(self) -> bool:
-        """False while a node of 0.3.0 may be elected, which removes all temporary tables at once."""
+        """False until a cluster that began before 0.4.0 is finalized: a leader of 0.4.0 removes them all at once."""
         return self._members().format >= FORMAT_OF_CLAIMS
 
     def require(self, objects: TemporaryObjects) -> None:

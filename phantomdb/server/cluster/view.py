@@ -115,14 +115,11 @@ class MemberView(Admitting):
     def neighbours(self) -> Collection[int]:
         """The nodes whose ports this one can reach."""
 
+    runs_anywhere = True
+
     @abstractmethod
     def leader_of(self, hash_slot: int) -> int:
         """The node that leads the group of a hash slot as far as this node knows, or 0."""
-
-    @property
-    @abstractmethod
-    def runs_anywhere(self) -> bool:
-        """Whether followers can run statements. They cannot while a leader of 0.3.0 keeps the format of 0.1.0."""
 
     @property
     @abstractmethod

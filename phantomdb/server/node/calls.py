@@ -120,6 +120,17 @@ _DATABASE = {
 }
 
 
+def _require_recent_client(greeting: dict[str, Any]) -> None:
+    """Raises InvalidArgument for a client of a release before 0.4.0. Python's of 0.3.0 speaks this version, but may
+    repeat a SELECT that has written; only that client sends these three fields without "resends_sql"."""
+    is_of_0_3 = greeting.keys() >= {"resumes", "borrowed", "json_text"} and "resends_sql" not in greeting
+    if greeting["version"] < VERSION or is_of_0_3:
+        raise InvalidArgument(
+            f"this client is too old for PhantomDB {__version__}, which speaks version {VERSION} of the protocol: "
+            "upgrade the client to 0.4.0 or later"
+        )
+
+
 class Connection(Holder, FastPeer, Protocol):
     """A connection, as far as its calls are concerned."""
 
@@ -156,7 +167,6 @@ class Calls(SessionCalls):
         self._identity: bytes | None = None  # of a session that another connection may resume
         self._window = 1
         self._is_fence_deferred = False  # hello has left it to the first call that may write
-        self._resends_sql = False
         self.fast = FastCalls(self, peer, self.placement)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")
@@ -361,8 +371,7 @@ class Calls(SessionCalls):
 
     def call_hello(self, greeting: dict[str, Any]) -> Answer:
         """Logs in, and begins or resumes a session. docs/reference/protocol.md has the fields."""
-        if greeting["version"] < 1:
-            raise InvalidArgument(f"this server speaks version {VERSION} of the protocol")
+        _require_recent_client(greeting)
         if self._session is not None:  # nothing would close the first session
             raise InvalidArgument("this connection already has a session; open another connection")
         name, role, *_ = self.client.log_in(str(greeting.get("key") or ""))
@@ -386,28 +395,24 @@ class Calls(SessionCalls):
             has_fence = role is not Role.READER and (
                 store.is_attached or (store.replica is not None and not self.placement.is_only_at_leaders)
             )
-            # Clients up to 0.3.0 lack "resends_sql", and deny that they resume if they take the call for a read.
-            self._resends_sql = greeting.get("resends_sql") is True
-            self._is_fence_deferred = has_fence and bool(greeting.get("resends_sql", not resumes))
+            self._is_fence_deferred = has_fence and greeting.get("resends_sql") is True
             is_due = has_fence and resumes and not self._is_fence_deferred and self.placement.may_write
             self._take_receipts(self._fence(identity) if is_due else None)
             ReceiptStore.of(session.engine).sweep_if_due(self._server.submit)
         self._peer.admit()
-        self._version = min(greeting["version"], VERSION)
-        about = {"version": self._version, "server": f"PhantomDB {__version__}", "role": str(role)}
+        about = {"version": VERSION, "server": f"PhantomDB {__version__}", "role": str(role)}
         if "role" in greeting or "claims" in greeting:
-            about["has_roles"] = True
+            about["has_roles"] = True  # clients of 0.4.0 require it
         if self._peer.message_bytes_max != MESSAGE_BYTES_MAX:
             about["message_bytes_max"] = self._peer.message_bytes_max
         if self._server.host is not None and (member := self._server.host.member) is not None:
             about["nodes"] = member.clients()
-            if self._version > 1:
-                about["address"] = member.identity.locations[member.replica].client
-                about["leader"] = getattr(member.identity.locations.get(member.leader), "client", None)
+            about["address"] = member.identity.locations[member.replica].client
+            about["leader"] = getattr(member.identity.locations.get(member.leader), "client", None)
             if member.is_sharded:
                 about["is_spread"] = True
-            about["can_lend"] = about["routes_by_policies"] = True
-            if self._version > 1 and identity is None:  # it may be asking about a silent node
+            about["can_lend"] = about["routes_by_policies"] = True  # clients of 0.4.0 route less without these
+            if identity is None:  # it may be asking about a silent node
                 about["down"] = member.down()
         return Done(about)
 
@@ -421,16 +426,16 @@ class Calls(SessionCalls):
             return
         match name, *arguments, ():
             case "sql", str(text), parameters, *_ if not self.in_transaction:
-                is_needed = may_write(self.sql, text, parameters, only_queries=not self._resends_sql)
+                is_needed = may_write(self.sql, text, parameters)
             case _:
-                is_needed = self._resends_sql or (name in ("script", "export") and not self.in_transaction)
+                is_needed = True
         try:
             if is_needed:
                 self._take_receipts(self._fence(self._identity))
         except NotLeader:
             raise
         except PhantomError as error:
-            kind = Overloaded if self._resends_sql and error.retry else CommitUnknown  # that client sends it again
+            kind = Overloaded if error.retry else CommitUnknown  # the client sends it again
             raise kind(f"it is unknown whether this call has run before: {error}") from error
         self._is_fence_deferred = False
 
@@ -544,7 +549,7 @@ class Calls(SessionCalls):
         notices = list(map(str, self._frontend("sql").notices))
         session = self.session
         answer = Rows(None, None, None, result.tag, result.row_count, None, notices, self.state, number)
-        if self._version > 1 and self.placement.has_new_routes():
+        if self.placement.has_new_routes():
             answer.state |= int(State.NEW_ROUTES)
         is_set = session.settings.values != self._settings or (session.outlives_joined and session.has_run_set)
         if is_set and not session.in_transaction:
@@ -563,7 +568,7 @@ class Calls(SessionCalls):
             if pages is not None and len(result) > len(answer.rows):
                 answer.rest = self._keep(pages)
             answer.row_count = result.row_count
-        if answer.rest is not None and self._version > 1 and self.receipts is not None and self.receipts.has_written:
+        if answer.rest is not None and self.receipts is not None and self.receipts.has_written:
             answer.state |= int(State.HAS_WRITTEN)
         if has_columns:
             if result.types is not self._types:  # statements that share a plan share this tuple
@@ -721,7 +726,7 @@ class Calls(SessionCalls):
         """The next item of a subscription, or none after the timeout; and whether the subscription has ended."""
         if number not in self._streams:
             raise InvalidArgument(f"this connection has no subscription {number}")
-        return self._streams[number].item(timeout_s, self._version)
+        return self._streams[number].item(timeout_s)
 
     # ---------------------------------------------------------------- the database
 

@@ -43,7 +43,6 @@ class SessionCalls(FileCalls):
         self._is_inner_used = False  # by the general path
         self._savepoints: list[Savepoint] = []  # of that one, by their marks from 1
         self.sql: Any = None
-        self._version = 1  # of the protocol, as hello has agreed
         self.transaction: Transaction | None = None
         self._lost: Transaction | None = None  # the last one that lose_transaction() has ended
         self.collections: Bounded[str, Any] = Bounded(COLLECTIONS_MAX)  # for use outside transactions
@@ -72,13 +71,12 @@ class SessionCalls(FileCalls):
         state = _HOLDS_STATE if session.holds_state or self.sql.prepared else 0
         if not session.in_transaction:
             return state
-        if self._version > 1:
-            if state and (self.sql.prepared or session.advisory_holder.holds_any):
-                state |= _HOLDS_AFTER_END
-            if session.commit_leaves_state:
-                state |= _HOLDS_AFTER_COMMIT
-            if session.advisory_holder.has_changed:
-                state |= State.CHANGED_LOCKS.value
+        if state and (self.sql.prepared or session.advisory_holder.holds_any):
+            state |= _HOLDS_AFTER_END
+        if session.commit_leaves_state:
+            state |= _HOLDS_AFTER_COMMIT
+        if session.advisory_holder.has_changed:
+            state |= State.CHANGED_LOCKS.value
         return state | (_FAILED if session.transaction_state.is_failed else _IN_TRANSACTION)
 
     def take_values(self) -> list[tuple[int, int]] | None:

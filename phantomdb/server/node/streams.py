@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
 LOOK_S = 1.0  # how soon a watch notices that it was closed
 NOTIFIED_BYTES = 1 << 20  # in one item, roughly
-POSITIONS_VERSION = 2  # of the protocol: from then on an answer without an item has a position
 POSITIONS_PER_RETENTION = 4  # so that the last one is recent enough to resume from
 POSITION_S_MIN, POSITION_S_MAX = 0.2, 10.0
 
@@ -44,9 +43,9 @@ class Stream:
     position_at: Callable[[int], Any] | None = None
     about: Any = None
 
-    def item(self, timeout_s: float, version: int) -> Item:
+    def item(self, timeout_s: float) -> Item:
         """A subscriber of a quiet table gets an answer without an item now and then, only for its position."""
-        if self.position_at is None or version < POSITIONS_VERSION:
+        if self.position_at is None:
             return self._answer(self.next(timeout_s))
         every_s = self.database.store.options.retention_s / POSITIONS_PER_RETENTION
         item = self.next(min(timeout_s, POSITION_S_MAX, max(every_s, POSITION_S_MIN)))

@@ -69,7 +69,6 @@ class State(Struct, frozen=True, array_like=True):
     leaders: list[int]  # by hash slot
     owners: bytes
     leadership_changes: int
-    runs_anywhere: bool
     is_sound: bool
     is_paused: bool
     takes_sessions: bool
@@ -137,7 +136,6 @@ class ServedNode:
             [member.leader_of(hash_slot) for hash_slot in range(HASH_SLOT_COUNT)],
             bytes(member.groups.map.owners),
             member.leadership_changes,
-            member.runs_anywhere,
             member.is_sound,
             member.is_paused,
             member.takes_sessions,
@@ -264,7 +262,7 @@ class WorkerMember(MemberView):
             self._admitting = self._entered[1] if state.admits_under_lease and not self._store.unresumed else None
 
     def _follow_groups(self, state: State) -> None:
-        if state.runs_anywhere and self._store.engine.routing is None:
+        if self._store.engine.routing is None:
             routing.attach(self._store, self._router)
             find_rules(self._store.engine, forgets_others=True)
         if state.owners != self._router.owners():
@@ -355,10 +353,6 @@ class WorkerMember(MemberView):
 
     def leader_of(self, hash_slot: int) -> int:
         return self._state.leaders[hash_slot]
-
-    @property
-    def runs_anywhere(self) -> bool:
-        return self._state.runs_anywhere
 
     @property
     def is_sharded(self) -> bool:

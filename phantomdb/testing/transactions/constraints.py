@@ -57,7 +57,7 @@ class Constraints:
         await session.commit(writes)
 
     async def _add_child(self, session: Session, number: int) -> set[Key]:
-        """A node of version 0.2.0 reads the parent as any other key."""
+        """A program may also read the parent as any other key."""
         look = self._random.choice([session.refer_to, session.exists])
         return {self._any_key(Table.CHILDREN, number)} if await look(self._parents[number]) else set()
 

@@ -79,7 +79,7 @@ def test_nodes_of_a_release_that_is_too_old_are_left_out_until_they_are_upgraded
         assert scene.run_until(lambda: first.node.connected == {2, 3})
         for node in (second, third):
             restart_with(node, format=members.OLDEST_PEER_FORMAT - 1)
-        with pytest.raises(Violation, match=r"node 1 has failed .* Upgrade all nodes to 0\.3\.0 first"):
+        with pytest.raises(Violation, match=r"node 1 has failed .* Upgrade all nodes to 0\.4\.0 first"):
             scene.world.run(scene.world.now + 5)
 
 

@@ -32,8 +32,8 @@ def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -
     with three.connect() as db:
         db.sql("CREATE TABLE account (id int PRIMARY KEY, money int) PARTITION BY HASH (id)")
         db.sql("INSERT INTO account SELECT n, 100 FROM generate_series(1, 40) n")
-    for command in ("shard", "spread"):
-        assert "4 groups of 3 replicas" in CliRunner().invoke(app, ["cluster", command, three.any.address]).output
+    for _ in range(2):
+        assert "4 groups of 3 replicas" in CliRunner().invoke(app, ["cluster", "shard", three.any.address]).output
     with pytest.raises(InvalidArgument, match="sharded already"):
         ask(nodes_at(three.any.address), "spread", 5)
     eventually(three.leaders_are_as_mapped)
@@ -57,7 +57,7 @@ def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -
     eventually(three.leaders_are_as_mapped)
 
 
-def test_a_leader_leaves_the_first_format_so_that_followers_run_statements(
+def test_a_leader_raises_the_format_that_the_first_release_has_stored(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(members, "FORMAT", 1)
@@ -65,8 +65,9 @@ def test_a_leader_leaves_the_first_format_so_that_followers_run_statements(
     first = Nearby(tmp_path / "1")
     second = Nearby(tmp_path / "2", first.address)
     try:
-        eventually(lambda: second.host.member.runs_anywhere)
-        assert status(first)["format"] == members.FORMAT_OF_GROUPS
+        eventually(lambda: status(first)["format"] == members.FORMAT_OF_GROUPS)
+        with phantomdb.connect(f"phantomdb://{second.address}") as db:
+            assert db.sql("CREATE TABLE t AS SELECT 1; TABLE t").scalar() == 1
     finally:
         second.close()
         first.close()

@@ -265,7 +265,7 @@ def test_a_cluster_is_backed_up_by_its_leader_through_spreading_and_failover(tmp
             )
         until(lambda: httpx.get(f"{nodes[1][1]}/backups", timeout=60).json().get("age_s") is not None)
         transfer(nodes[0][2])
-        assert (done := command("cluster", "spread", nodes[0][2])).exit_code == 0, done.output
+        assert (done := command("cluster", "shard", nodes[0][2])).exit_code == 0, done.output
         transfer(nodes[1][2])
         assert httpx.post(f"{nodes[2][1]}/backups", timeout=60).status_code == 202
         transfer(nodes[2][2])

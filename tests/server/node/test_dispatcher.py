@@ -102,7 +102,7 @@ def test_a_change_waits_for_a_locked_row_without_a_thread(
         def send(*call: object) -> None:
             link.socket.sendall(frames.message(packed(list(call))))
 
-        for number, call in enumerate([("hello", {"version": 1}), ("sql", ADD, [2]), ("sql", BEGIN, [])]):
+        for number, call in enumerate([("hello", {"version": 3}), ("sql", ADD, [2]), ("sql", BEGIN, [])]):
             send(number, *call)
             assert link.answer(number)[1] != "error"
         in_threads = calls_of(monkeypatch, Calls, "run")

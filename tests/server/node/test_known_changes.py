@@ -170,7 +170,7 @@ def test_cached_changes_obey_transactions_read_only_and_search_path(db: Any) -> 
 def test_calls_that_are_sent_ahead_are_answered_in_their_order(server: NodeServer, db: Any) -> None:
     address = next(iter(server._listeners.values())).getsockname()
     with closing(Link(address)) as link:
-        link.send([0, "hello", {"version": 1}])
+        link.send([0, "hello", {"version": 3}])
         link.send([1, "sql", "INSERT INTO item VALUES (?, ?)", [1, 0]])
         link.send([2, "sql", "SELECT n FROM item WHERE id = ?", [1]])
         insert, select = (link.answer(number)[10] for number in (1, 2))
@@ -191,7 +191,7 @@ def test_a_known_change_that_is_sent_again_gets_its_first_answer_though_it_write
     address = next(iter(server._listeners.values())).getsockname()
     for _ in range(2):
         with closing(Link(address)) as link:
-            link.send([0, "hello", {"version": 1, "session": b"s" * 16, "window": 4}])
+            link.send([0, "hello", {"version": 3, "session": b"s" * 16, "window": 4}])
             link.answer(0)  # else the server forgets the next statement, when it first looks at the session
             link.send([1, "sql", "INSERT INTO item VALUES (?, 0) ON CONFLICT DO NOTHING", [0]])
             insert = link.answer(1)[10]

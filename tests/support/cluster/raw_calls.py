@@ -15,7 +15,7 @@ class Raw:
 
     def __init__(self, node: Nearby, **greeting: Any) -> None:
         self.link = Link(host_of(node.address), None)
-        self.is_welcome = self.call(0, "hello", {"version": 2, **greeting}) is not None
+        self.is_welcome = self.call(0, "hello", {"version": 3, **greeting}) is not None
 
     def call(self, number: int, *call: Any) -> list[Any] | None:
         """None: not_leader."""

@@ -135,7 +135,7 @@ def eventually(what: Callable[[], Any], seconds: float = 120) -> Any:
 
 
 def spread(server: Server | Nearby, replicas: int | None = None) -> None:
-    """`cluster spread`, to its end."""
+    """`cluster shard`, to its end."""
     eventually(lambda: ask(nodes_at(server.address), "spread", replicas)["phase"] == "spread")
     eventually(lambda: groups_are_whole(server))
 

@@ -152,7 +152,7 @@ VALUES: dict[str, Any] = {
     "operation of bulk_write": pymongo.InsertOne({"_id": 7}),
 }
 
-HELLO = ["hello", {"version": 1}]
+HELLO = ["hello", {"version": 3}]
 LONG = "SELECT count(*) FROM generate_series(1, 3000000) x, generate_series(1, 3000000) y WHERE (x + y) % 7 = 1"
 SESSIONS: dict[str, list[Any]] = {
     "SQL": [

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 Row = tuple[object, ...]
 # In the schema of a stream that is sent: the positions of the numerics whose scales vary, and those scales. They are no
-# columns, since earlier releases know none.
+# columns, so that any reader of Arrow sees only those of the result.
 _VARYING, _SCALES = b"open scales", b"scales"
 _decode_scales = msgpack.Decoder(list[list[int | None]]).decode
 
@@ -129,14 +129,14 @@ class ReceivedRows(ArrowRows):
             raise CorruptionError(f"a result cannot be read: {error}") from None
 
     def _with_scales(self, batch: pa.RecordBatch) -> pa.RecordBatch:
-        """Undoes _for_sending(). An earlier release sends no scales, and its numerics lose the zeros at their end."""
+        """Undoes _for_sending()."""
         import pyarrow as pa
 
         batch.validate()
         about = batch.schema.metadata or {}
         positions = [int(text) for text in about.get(_VARYING, b"").split(b",") if text]
         self.varying = tuple([position for position in positions if self.types[position].element is None])
-        scales = _decode_scales(about[_SCALES]) if _SCALES in about else [[0] * len(batch)] * len(self.varying)
+        scales = _decode_scales(about[_SCALES]) if _SCALES in about else []
         for _, column in zip(self.varying, scales, strict=True):
             batch = batch.append_column("", pa.array(column, pa.int32()))
         return batch.replace_schema_metadata()

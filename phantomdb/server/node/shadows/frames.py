@@ -24,8 +24,7 @@ from msgspec import Struct
 from phantomdb.core.errors import CorruptionError
 from phantomdb.protocol._ext import relaying
 
-# For clients of PostgreSQL's and of MongoDB's protocol. An older node takes them for messages of the latter with an
-# impossible length, and hangs up.
+# For clients of PostgreSQL's and of MongoDB's protocol. No message of either begins like this.
 MAGIC, MONGO_MAGIC = b"\xfe\xff\xff\xffshd1", b"\xfe\xff\xff\xffmdb1"
 HELLO, MOVE, CANCEL, TERMINATE, DECLINED, BACK, END = (bytes((kind,)) for kind in b"hmctnbe")
 DATA, PROGRESS = relaying.DATA, relaying.PROGRESS
@@ -47,7 +46,7 @@ class Hello(Struct):
     address: str | None
     pid: int
     started_s: float
-    takes_progress: bool = False  # a node of 0.3.0 does not
+    takes_progress: bool = True  # a node of 0.4.0 sends PROGRESS only if it is told so
 
 
 def with_image(kind: bytes, count: int, image: bytes, data: bytes) -> bytes:

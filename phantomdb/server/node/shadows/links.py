@@ -131,7 +131,7 @@ class Links:
             ask_whether_alive(connection)
             self._greet(connection, framing, self._hello(client, session))
             connection.setblocking(False)
-        except (OSError, PhantomError) as error:  # it is down, or of an older release
+        except (OSError, PhantomError) as error:  # it is down
             if connection is not None:
                 connection.close()
             self.avoid(node, UNREACHABLE_S)
@@ -157,7 +157,6 @@ class Links:
             client.origin.address,
             session.backend.number,
             session.backend.started_s,
-            takes_progress=True,
         )
 
     def _greet(self, connection: socket.socket, framing: Framing, hello: Hello) -> None:

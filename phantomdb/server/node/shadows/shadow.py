@@ -33,7 +33,7 @@ class ShadowPeer(LinkedPeer, HostedPeer):
     def __init__(self, links: Links, connection: socket.socket, origin: Origin) -> None:
         super().__init__(links, connection, origin, frontend(PROTOCOL))
         self._is_vacant = True  # the session is elsewhere
-        self._takes_progress = self._has_told_progress = False  # the second is about the last answer
+        self._has_told_progress = False  # with the last answer
         self._kind = DATA  # of the frame for the next answer
 
     # ---------------------------------------------------------------- frames from the home node
@@ -71,7 +71,6 @@ class ShadowPeer(LinkedPeer, HostedPeer):
         session.backend.become_shadow(hello.pid, hello.started_s)
         self._moving.begin_as_shadow(session)
         self._counterpart, self._passes_data = self._moving.counterpart(), True
-        self._takes_progress = hello.takes_progress
         self._answer_hello()
         return conversation
 
@@ -101,7 +100,7 @@ class ShadowPeer(LinkedPeer, HostedPeer):
             self._put_frame(self._with_progress(data, is_last=False))
 
     def _with_progress(self, answer: bytes, *, is_last: bool) -> bytes:
-        progress = self._counterpart.progress(answer, is_last) if self._takes_progress else None
+        progress = self._counterpart.progress(answer, is_last)
         if progress is None or self._conversation is None:
             self._has_told_progress = False
             return DATA + answer

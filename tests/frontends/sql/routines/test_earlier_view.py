@@ -77,7 +77,7 @@ def test_the_function_may_lock_rows(db: phantomdb.Database) -> None:
     "change",
     [
         "UPDATE wide SET filler = 'done' WHERE negated(id) > 0",
-        "MERGE INTO wide USING (SELECT negated(1) AS n) s ON id = 1 AND s.n <> 0 WHEN MATCHED THEN UPDATE SET filler = 'done'",
+        "MERGE INTO wide USING (SELECT 1) s ON negated(id) > 0 WHEN MATCHED THEN UPDATE SET filler = 'done'",
     ],
 )
 def test_an_update_of_a_row_that_its_query_has_changed_is_refused(db: phantomdb.Database, change: str) -> None:
