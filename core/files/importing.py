@@ -120,7 +120,14 @@ class Import(Struct):
     @property
     def columns_option(self) -> str:
         """How the caller names the columns, for messages."""
-        return {"load": "columns=", "copy": "a list of columns"}.get(self.caller, "--columns")
+        return {"load": "columns=", "copy": "a list of columns", "request": "columns=NAMES"}.get(
+            self.caller, "--columns"
+        )
+
+    @property
+    def definition_options(self) -> str:
+        """How the caller gives types and a key, for messages."""
+        return "types and a key" if self.caller == "request" else "--type and --primary-key"
 
 
 class Done(Struct):
@@ -163,7 +170,7 @@ class Importer:
         self.source: SourceFile
         self.fields: list[int] = []  # the positions of the file's fields that are read
         self.targets: list[str] = []  # the columns that they go to
-        self.types: dict[str, Type] = {}  # of a new table
+        self.types: dict[str, Type] = {}  # of the table's columns
         self.key: Sequence[str] = ()
 
     def run(self) -> Done:
@@ -203,12 +210,12 @@ class Importer:
             mode = "create" if table is None else "append"
         is_collection = table.is_flexible if table is not None else source.is_extended
         if not job.is_dry_run and (not mode or (mode == "create" and table is not None)):
-            raise DuplicateTable(
-                f"{'collection' if is_collection else 'table'} {job.name} already exists: use "
-                "--append to add to it, or --replace"
-            )
+            advice = "use --append to add to it, or --replace"
+            if job.caller == "request":
+                advice = "choose another name, or the mode that adds to its rows or replaces them"
+            raise DuplicateTable(f"{'collection' if is_collection else 'table'} {job.name} already exists: {advice}")
         if mode != "create" and (job.types or job.primary_key):
-            raise InvalidArgument("--type and --primary-key go with a new table")
+            raise InvalidArgument(f"{job.definition_options} go with a new table")
         if mode != "create" and table is None and not is_collection:
             option = {"load": "create=True", "request": "mode=create"}.get(job.caller, "--create")
             raise UndefinedTable(f"there is no table {job.name}: use {option} to create it with the file's columns")
@@ -248,7 +255,9 @@ class Importer:
         if job.columns and job.caller != "command":
             raise InvalidArgument(f"{job.columns_option} goes with tables, and this is a collection")
         if job.columns or job.types or job.primary_key:
-            raise InvalidArgument("--columns, --type and --primary-key go with tables, and this is a collection")
+            raise InvalidArgument(
+                f"{job.columns_option}, {job.definition_options} go with tables, and this is a collection"
+            )
         if source.kind == "jsonl":
             self.notes += check_options("documents", asdict(job.form), source.option)
             documents = json.documents(source.path, progress.set_bytes)
@@ -382,8 +391,8 @@ class Importer:
                 for position in self.fields
             ]
         self.targets = [self.column(name, writable) for name in self.targets]
-        types = {column.name: column.type for column in table.columns}
-        self.look([types[name] for name in self.targets])
+        self.types = {column.name: column.type for column in table.columns}
+        self.look([self.types[name] for name in self.targets])
 
     def column(self, field: str, writable: Sequence[str]) -> str:
         for name in (field, field.lower()):

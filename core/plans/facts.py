@@ -106,6 +106,13 @@ def only_reads(query: plan.Query) -> bool:
     return not facts(query.plan).traits & (LOCKS | MODIFIES)
 
 
+def runs_text(tree: plan.Part) -> bool:
+    """Whether a function in it runs a query that is given as a text, whose traits no plan shows."""
+    return any(
+        isinstance(part, plan.TableFunction) and part.operation is Operation.DYNAMIC_QUERY for part in walk(tree)
+    )
+
+
 def is_computed_once(expression: plan.Expression) -> TypeGuard[plan.Subquery]:
     """Whether it is a subquery whose rows a run keeps, so that even `(SELECT random())` has one value. One that may
     write is left out: it must not run before the rows around it have been read."""

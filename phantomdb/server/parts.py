@@ -41,6 +41,7 @@ from phantomdb.server.routes import (
     documents,
     files,
     health,
+    inspection,
     key_list,
     metrics,
     pages,
@@ -50,6 +51,7 @@ from phantomdb.server.routes import (
 from phantomdb.server.routes.databases import DatabasePaths
 from phantomdb.server.routes.openapi import with_description
 from phantomdb.server.routes.operations import routes
+from phantomdb.server.routes.rows import operations as rows
 from phantomdb.server.service import Service
 from phantomdb.server.users.report import warn_of_exposure
 
@@ -71,9 +73,11 @@ PARTS: tuple[RouteProvider, ...] = (graphql, console)  # their few routes are tr
 OPERATIONS = (
     *health.OPERATIONS,
     *sql.OPERATIONS,
+    *inspection.OPERATIONS,
     *pages.OPERATIONS,
     *catalog.OPERATIONS,
     *documents.OPERATIONS,
+    *rows.OPERATIONS,
     *files.OPERATIONS,
     *transactions.OPERATIONS,
     *metrics.OPERATIONS,

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 
 OWN = frozenset(("/", "/graphiql", "/openapi.json", "/health", "/ready", "/metrics", "/backup", "/caller"))
 READABLE = ("/sql", "/pages", "/collections", "/catalog")
-STATEMENTS = ("/sql", "/graphql", "/collections")
+STATEMENTS = ("/sql", "/graphql", "/collections", "/rows")
 PAGE = re.compile(r"/pages/(\d{1,9})\.")  # a token begins with the number of its node
 PASSED_ON = b"phantomdb-passed-on"  # the header of a forwarded request
 TO_ROWS = b"rows"  # its value on the way to the leader of a group

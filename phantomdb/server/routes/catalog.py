@@ -37,7 +37,8 @@ class CatalogColumn(msgspec.Struct, omit_defaults=True):
 
 
 class CatalogIndex(msgspec.Struct, omit_defaults=True):
-    """`parts`: names of columns, paths or expressions. `constraint`: it is dropped as one. `where`: SQL text."""
+    """`parts`: names of columns, paths or expressions. `descending`: the positions of such parts, from 0.
+    `constraint`: it is dropped as one. `where`: SQL text."""
 
     name: str
     parts: list[str]
@@ -47,6 +48,7 @@ class CatalogIndex(msgspec.Struct, omit_defaults=True):
     constraint: bool = False
     method: str = "btree"
     where: str | None = None
+    descending: list[int] = []
 
 
 class CatalogSearch(msgspec.Struct):
@@ -177,6 +179,7 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
             index.is_constraint,
             index.method,
             None if (predicate := predicate_of(index)) is None else predicate.text,
+            [at for at, part in enumerate(index.columns) if part.is_descending],
         )
         for index in table.indexes
     ]

@@ -29,7 +29,19 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.authentication import Caller
 
 PREFIX = "/databases/"
-ROUTES = "sql", "graphql", "collections", "import", "catalog", "transactions", "pages", "graphiql", "console", "caller"
+ROUTES = (
+    "sql",
+    "graphql",
+    "collections",
+    "rows",
+    "import",
+    "catalog",
+    "transactions",
+    "pages",
+    "graphiql",
+    "console",
+    "caller",
+)
 # "/sql//" must not match: Starlette would redirect it to "/sql", and so to `main`.
 _PATH = re.compile(
     rf"{PREFIX}(?P<database>[^/]+)(?:/schemas/(?P<schema>[^/]+)(?=/collections))?"

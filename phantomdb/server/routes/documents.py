@@ -36,28 +36,28 @@ from phantomdb.server.routes.streams import Pieces, streamed, wanted
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
 
-_OPTIONS = json_util.JSONOptions(json_mode=json_util.JSONMode.RELAXED, uuid_representation=UuidRepresentation.STANDARD)
+OPTIONS = json_util.JSONOptions(json_mode=json_util.JSONMode.RELAXED, uuid_representation=UuidRepresentation.STANDARD)
 _OBJECT_ID = re.compile(r"[0-9a-f]{24}", re.IGNORECASE)
 # What may go wrong in a document that is JSON, but not Extended JSON.
-_MISREAD = (TypeError, ValueError, ArithmeticError, LookupError, AttributeError, BSONError)
+MISREAD = (TypeError, ValueError, ArithmeticError, LookupError, AttributeError, BSONError)
 
 
 # -------------------------------------------------------------------- documents as text
 
 
-def _default(value: object) -> object:
+def as_json(value: object) -> object:
     """Encodes the types that JSON lacks."""
     try:
-        return json_util.default(value, _OPTIONS)
+        return json_util.default(value, OPTIONS)
     except TypeError:
         return str(value)  # SQL's dates and times, which BSON lacks
 
 
 def encode(value: object) -> bytes:
     try:
-        text = json.dumps(value, default=_default, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+        text = json.dumps(value, default=as_json, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
     except ValueError:  # NaN, infinity
-        text = json_util.dumps(value, json_options=_OPTIONS)
+        text = json_util.dumps(value, json_options=OPTIONS)
     return text.encode()
 
 
@@ -65,10 +65,10 @@ def decode(text: bytearray | str) -> Document:
     """Raises RequestError if the text is not JSON, and Invalid if it is not an Extended JSON object."""
     decoder = json.JSONDecoder if isinstance(text, str) else decoder_for(text)  # a text from the URL is short
     try:
-        document = json_util.loads(text, json_options=_OPTIONS, cls=decoder)
+        document = json_util.loads(text, json_options=OPTIONS, cls=decoder)
     except (json.JSONDecodeError, UnicodeDecodeError) as error:
         raise RequestError(f"the body is not JSON: {error}") from None
-    except _MISREAD as error:
+    except MISREAD as error:
         raise Invalid(f"not Extended JSON: {error}") from None
     if not isinstance(document, dict):
         raise Invalid("an object is expected")
@@ -80,8 +80,8 @@ def identity(text: str) -> object:
     if _OBJECT_ID.fullmatch(text):
         return ObjectId(text)
     try:
-        return json_util.loads(text, json_options=_OPTIONS)
-    except (*_MISREAD, RecursionError):
+        return json_util.loads(text, json_options=OPTIONS)
+    except (*MISREAD, RecursionError):
         return text
 
 
@@ -195,7 +195,7 @@ async def _answer(
     if to_answer is None:
         media_type = wanted(call.request.headers.get("accept", ""), MEDIA_TYPES)
         if media_type is not None:
-            return await streamed(call, media_type, partial(_write, collection, method, arguments, media_type))
+            return await streamed(call, media_type, partial(write, collection, method, arguments, media_type))
         return await Pages(call, limit, partial(_documents, collection, method, arguments)).answer(call.request)
     return Response(
         await call.service.run(
@@ -205,19 +205,19 @@ async def _answer(
     )
 
 
-def _write(
+def write(
     collection: str,
     method: str,
     arguments: Document,
     media_type: str,
     session: Session,
     file: Pieces,
-    _is_alone: bool,
+    _is_alone: bool = True,
 ) -> None:
     cursor = call_method(session, collection, method, arguments)
     try:
         write_documents(
-            partial(_fetch, iter(cursor)), file, media_type, encode, session.engine.store.options.temporary_folder
+            partial(fetch, iter(cursor)), file, media_type, encode, session.engine.store.options.temporary_folder
         )
     finally:
         if hasattr(cursor, "close"):
@@ -237,12 +237,12 @@ def _documents(
     try:
         number, ahead = (
             1,
-            _fetch(documents, 1)
+            fetch(documents, 1)
             if method != "find"
-            else session.backend.run(session, "documents", f"{collection}.find", _fetch, documents, 1),
+            else session.backend.run(session, "documents", f"{collection}.find", fetch, documents, 1),
         )
         while True:
-            text, _, ahead = pages.fill(partial(_fetch, documents), ahead, encode)
+            text, _, ahead = pages.fill(partial(fetch, documents), ahead, encode)
             page = msgspec.json.encode({"documents": text, **pages.after(number, bool(ahead))})
             if not (ahead and pages.is_alone):
                 return page
@@ -253,7 +253,7 @@ def _documents(
             cursor.close()
 
 
-def _fetch(documents: Any, count: int) -> list[Any]:
+def fetch(documents: Any, count: int) -> list[Any]:
     fetched: list[Any] = _checked(lambda: list(islice(documents, count)))
     return fetched
 

@@ -17,12 +17,17 @@ MEDIA_TYPE = "application/octet-stream"
 
 class Upload(msgspec.Struct, forbid_unknown_fields=True):
     """`table`: optionally with its schema. `file`: the file's name, whose extension may give the format. `dry_run`:
-    change nothing. The others describe the file where that cannot be detected (docs/guides/import-export.md)."""
+    change nothing. `columns`: names with commas between them. `primary_key`, a column, and `type`, as NAME=TYPE, are
+    for a new table, and may be repeated. The others describe the file where that cannot be detected
+    (docs/guides/import-export.md)."""
 
     table: str
     file: str = ""
     mode: Literal["create", "append", "replace"] = "create"
     dry_run: bool = False
+    columns: str = ""
+    primary_key: str | None = None
+    type: str | None = None
     format: str | None = None
     delimiter: str | None = None
     null: str | None = None
@@ -36,12 +41,14 @@ class Upload(msgspec.Struct, forbid_unknown_fields=True):
 
 class Imported(msgspec.Struct):
     """`created`: the statement that created the table, or would. `notes`: what was guessed. `shown`: in a dry run, the
-    column names and the first rows."""
+    column names and the first rows. `types`: of these columns. `primary_key`: of a new table."""
 
     rows: int
     created: str
     notes: list[str]
     shown: list[list[str | None]]
+    types: list[str]
+    primary_key: list[str]
 
 
 async def post(call: Call[None]) -> Response:
@@ -56,17 +63,18 @@ async def post(call: Call[None]) -> Response:
         file.flush()
         return json_response(
             await call.service.run(
-                call.request, lambda session: _load(session, call.query, file), call.service.options.file_timeout_s
+                call.request, lambda session: _load(session, call, file), call.service.options.file_timeout_s
             )
         )
 
 
-def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
+def _load(session: Session, call: Call[None], file: IO[bytes]) -> Imported:
     from phantomdb.core.files.detection.source import Dialect
     from phantomdb.core.files.importing import Import, Importer, Quiet
     from phantomdb.core.files.names import Name
 
     session.identity.require_writing("load files")
+    upload: Upload = call.query
     dialect = Dialect(
         upload.format,
         upload.delimiter,
@@ -84,13 +92,18 @@ def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
         dialect,
         Name.parse(upload.table),
         upload.mode,
+        [name.strip() for name in upload.columns.split(",")] if upload.columns else (),
+        call.request.query_params.getlist("type"),
+        call.request.query_params.getlist("primary_key"),
         file_name=upload.file or "file",
         is_dry_run=upload.dry_run,
         caller="request",
     )
-    done = Importer(session.frontend("sql"), job, Quiet).run()
+    importer = Importer(session.frontend("sql"), job, Quiet)
+    done = importer.run()
+    types = [str(importer.types[name]) for name in importer.targets if name in importer.types]
     preview: list[Any] = [list(row) for row in done.shown]
-    return Imported(done.rows, done.created, list(done.notes), preview)
+    return Imported(done.rows, done.created, list(done.notes), preview, types, list(importer.key))
 
 
 OPERATIONS = (

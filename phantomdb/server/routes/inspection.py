@@ -10,9 +10,7 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import facts, plan
-from phantomdb.core.plans.rewrite import walk
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 if TYPE_CHECKING:
@@ -72,9 +70,7 @@ def only_reads(session: Session, statement: Statement) -> bool:
     query = bound.statement
     if not isinstance(query, plan.Query) or not facts.only_reads(query) or bound.effects(session.catalog).may_write:
         return False
-    return not any(  # such a function runs a text, which no plan shows
-        isinstance(part, plan.TableFunction) and part.operation is Operation.DYNAMIC_QUERY for part in walk(query.plan)
-    )
+    return not facts.runs_text(query.plan)
 
 
 async def post(call: Call[Text]) -> Response:

@@ -16,10 +16,20 @@ from phantomdb.core.functions.json.conversion import exported
 from phantomdb.core.support.budgets import require_room_to_encode
 from phantomdb.core.values import JSON_TEXT, Kind, Type
 from phantomdb.core.values.casts import to_text
+from phantomdb.core.values.infinite import Infinite
 from phantomdb.core.values.json import write_in_order, write_json
 
 Row = Sequence[Any]
-_encoder = msgspec.json.Encoder(decimal_format="number")
+
+
+def _infinite(value: object) -> str:
+    """msgspec knows dates and timestamps only by their exact classes."""
+    if not isinstance(value, Infinite):
+        raise TypeError(f"JSON has no form for {type(value).__name__}")
+    return str(value)
+
+
+_encoder = msgspec.json.Encoder(decimal_format="number", enc_hook=_infinite)
 
 _PLAIN = {Kind.NULL, Kind.BOOL, Kind.INT, Kind.TEXT, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID}
 

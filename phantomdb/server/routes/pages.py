@@ -32,6 +32,15 @@ BATCH = 1000
 PAGES_IN_BUDGET = 16  # a page is copied several times, and its items are larger than their text
 
 
+def page_bytes_max(call: Call[Any]) -> int:
+    """A page ends with the item that brings it to this size."""
+    for_all, memory_bytes = (
+        call.service.options.page_bytes_max,
+        call.service.memory_bytes(call.service.caller(call.request)),
+    )
+    return for_all if memory_bytes is None else min(for_all, memory_bytes // PAGES_IN_BUDGET)
+
+
 class Pages:
     """The pages of one result. `work(session, pages, give)` passes each page to `give`, except the last, which it
     returns."""
@@ -41,9 +50,7 @@ class Pages:
     ) -> None:
         self._service, self._caller = call.service, call.service.caller(call.request)
         options = call.service.options
-        self._bytes_max = options.page_bytes_max
-        if (memory_bytes := call.service.memory_bytes(self._caller)) is not None:
-            self._bytes_max = min(self._bytes_max, memory_bytes // PAGES_IN_BUDGET)
+        self._bytes_max = page_bytes_max(call)
         self._limit = min(max(limit or options.page_rows_max, 1), options.page_rows_max)
         member = None if call.service.host is None else call.service.host.member
         node = "" if member is None else f"{member.replica}."  # see relay.py

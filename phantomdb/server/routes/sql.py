@@ -11,20 +11,18 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from operator import getitem
-from typing import IO, TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors.statements import InvalidTransactionState
-from phantomdb.core.files.export import write as transfer
-from phantomdb.core.query.result.portions import portions
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.server.routes.databases import TARGET
-from phantomdb.server.routes.json_values import converted, encode, lines
+from phantomdb.server.routes.json_values import converted, encode
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
-from phantomdb.server.routes.streams import BATCH_ROWS, FILE_FORMATS, Pieces, streamed, wanted
+from phantomdb.server.routes.streams import FILE_FORMATS, Pieces, streamed, wanted, write_rows
 from phantomdb.server.service import RequestSession
 
 if TYPE_CHECKING:
@@ -155,16 +153,8 @@ def _paged(body: Statement) -> Callable[[Session, Pages, Callable[[bytes], None]
 
 
 async def _stream(call: Call[Statement], media_type: str) -> Response:
-    file_format = FILE_FORMATS[media_type]
-
     def write(session: Session, file: Pieces, is_alone: bool) -> None:
-        def use(rows: RowStream) -> None:
-            if rows.names and file_format is not None:
-                transfer(rows, cast("IO[bytes]", file), file_format)
-            for batch in portions(rows.fetchmany, BATCH_ROWS) if file_format is None else ():
-                file.write(lines(rows.names, rows.types, batch))
-
-        _run(session, call.body, is_alone, use)
+        _run(session, call.body, is_alone, lambda rows: write_rows(rows, file, media_type))
 
     return await streamed(call, media_type, write)
 

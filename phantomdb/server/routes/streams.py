@@ -12,17 +12,21 @@ import io
 import logging
 from collections.abc import AsyncIterator, Callable, Collection
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import IO, TYPE_CHECKING, Any, cast
 
 from starlette.responses import Response, StreamingResponse
 
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.files.export import write as transfer
 from phantomdb.core.files.files import FileFormat
+from phantomdb.core.query.result.portions import portions
 from phantomdb.server.failures import NotAcceptable, code_of
+from phantomdb.server.routes.json_values import lines
 from phantomdb.server.routes.operations import Call
 from phantomdb.server.service import Flow, left
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.result import RowStream
     from phantomdb.core.query.sessions.session import Session
 
 log = logging.getLogger("phantomdb.server")
@@ -35,7 +39,7 @@ LINES, CSV, ARROW, EXCEL = (
     "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
 )
 FOR_PEOPLE = "text/csv;for=spreadsheets"  # so that they read accents, and take no text for a formula
-# By media type; the first match counts. The caller writes JSON lines itself; COPY's writers do the others.
+# By media type; the first match counts. COPY's writers do all but JSON lines.
 FILE_FORMATS = {
     LINES: None,
     ARROW: FileFormat("arrow stream"),
@@ -78,6 +82,14 @@ class Pieces(io.RawIOBase):
         """Take the buffered bytes."""
         pending, self._pending = bytes(self._pending), bytearray()
         return pending
+
+
+def write_rows(rows: RowStream, file: Pieces, media_type: str) -> None:
+    if (file_format := FILE_FORMATS[media_type]) is None:
+        for batch in portions(rows.fetchmany, BATCH_ROWS):
+            file.write(lines(rows.names, rows.types, batch))
+    elif rows.names:
+        transfer(rows, cast("IO[bytes]", file), file_format)
 
 
 async def streamed(call: Call[Any], media_type: str, write: Callable[[Session, Pieces, bool], None]) -> Response:

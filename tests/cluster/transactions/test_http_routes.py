@@ -26,6 +26,7 @@ from phantomdb.server.service import Service
 from phantomdb.server.users.tickets import Ticket
 from tests.support.cluster.servers import Nearby, eventually, status
 from tests.support.cluster.tenants import HERE, TABLES, http_of, number_of, sharded_nodes, tenants_at
+from tests.support.server.grid import Rows
 
 WHERE = f"SELECT {HERE} FROM (SELECT count(*) FROM task WHERE org = :org) AS rows"
 INSERT = f"INSERT INTO task (org, id) VALUES (?, ?) RETURNING {HERE}"
@@ -56,6 +57,23 @@ def test_sql_runs_at_the_leader_of_its_rows(cluster: tuple[list[Nearby], httpx.C
         assert post(client, INSERT, [org, 1])["rows"] == there
         assert post(client, f"DELETE FROM task WHERE org = {org}; SELECT {HERE}")["rows"] == there
         assert post(client, INSERT, [org, None])["error"]["code"] == "not_null_violation"
+
+
+def test_any_node_edits_the_rows_of_any_group(cluster: tuple[list[Nearby], httpx.Client]) -> None:
+    nodes, client = cluster
+    post(client, "CREATE COLLECTION memo; INSERT INTO memo (_id, n) VALUES (1, 0)")
+    for number, (asked, holder) in enumerate(zip(nodes, [*nodes[1:], nodes[0]], strict=True)):
+        org = next(tenants_at(holder))
+        with http_of(asked) as own:
+            tasks, memos = Rows(own, "task"), Rows(own, "memo")
+            assert not tasks.send("insert", cells={"org": str(org), "id": "71"})["conflict"]
+            (row,) = tasks.read(filter="id = 71")["rows"]
+            (moved,) = tasks.update(row, "id", "71", "72")["now"]["rows"]
+            assert tasks.delete(row)["conflict"] and not tasks.delete(moved)["conflict"]
+            (memo,) = memos.read()["rows"]
+            assert not memos.update(memo, "n", str(number), str(number + 1))["conflict"]
+            assert memos.update(memo, "n", str(number), "0")["conflict"]
+    assert post(client, "SELECT count(*) FROM task WHERE id IN (71, 72)")["rows"] == [[0]]
 
 
 def test_a_tenant_that_only_a_policy_names_is_routed(

@@ -280,3 +280,36 @@ def test_the_holders_of_memory_are_listed(page: Structure) -> None:
     holders = "return [...document.querySelectorAll('tbody tr')].map(row => row.cells[0].textContent)"
     assert set(browser.wait("holders", lambda: browser.run(holders))) >= {"process", "memtables", "rows", "plans"}
     page.look("memory")
+
+
+@pytest.mark.slow
+@pytest.mark.variants("firefox")
+def test_forms_make_keys_and_references(browser: Browser, client: Client, tmp_path: Path) -> None:
+    client.sql("CREATE TABLE shelf AS SELECT 'A' AS hall, 1 AS place; CREATE TABLE book AS SELECT 'A' AS h, 1 AS p")
+    page = Structure(browser, tmp_path)
+    page.visit("main/public/shelf")
+    page.open("Add a key")
+    assert not page.can_run
+    click(browser, "hall", "dialog")
+    click(browser, "place", "dialog")
+    assert not page.run()
+
+    page.visit("main/public/book")
+    page.open("Add a key")
+    page.fill({"Made of": "A new column"})
+    assert not page.run()
+    page.open("New reference")
+    page.fill({"To": "shelf", "Its hall is in": "h", "Its place is in": "p", "If its row is deleted": "Set"})
+    assert not page.run()
+    client.sql("DELETE FROM shelf")
+    assert client.rows("SELECT id, h, p FROM book") == [[1, None, None]]
+    page.open("Drop reference book_h_p_fkey")
+    assert not page.run()
+    assert client.rows("INSERT INTO book (h, p) VALUES ('B', 2) RETURNING id") == [[2]]
+
+
+@pytest.mark.slow
+def test_a_descending_index_is_listed_as_such(page: Structure, client: Client) -> None:
+    client.sql("CREATE TABLE post (a integer, b integer); CREATE INDEX ON post (a, b DESC)")
+    page.visit("main/public/post")
+    page.browser.wait("the index", lambda: "a, b DESC" in page.browser.text())

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb.server.console as console
-from tests.support.server.console import BAD, SETUP, Browser, ready, stop_live
+from tests.support.server.console import BAD, SETUP, Browser, ready
 from tests.support.server.served import Client, served
 
 needs_libraries = pytest.mark.skipif(
@@ -182,20 +182,6 @@ def test_rows_are_read_page_by_page_and_changed_in_place(browser: Browser, clien
     browser.run("document.querySelector('dialog .main').click()")
     browser.wait("new row", lambda: client.rows("SELECT id, price FROM flight WHERE day = '2020-01-01'") == [[0, None]])
     client.sql("DELETE FROM flight WHERE id = 0")
-    stop_live(browser)
-    client.sql("UPDATE flight SET price = 3 WHERE id = 250")  # behind the console's back
-    browser.run("document.querySelector('td').focus()")
-    browser.press(keys.END, keys.ENTER, "4", keys.ENTER)
-    browser.wait("refusal", lambda: "Somebody else has changed it, to 3.00" in browser.text())
-    assert client.rows("SELECT price FROM flight WHERE id = 250") == [[3]] and browser.cells()[0][4] == "3.00"
-    browser.press(keys.ENTER)  # all the same
-    browser.wait("changed row", lambda: browser.cells()[0][4] == "4.00")
-    client.sql("UPDATE flight SET price = 5, delay = 1 WHERE id = 250")
-    browser.press(keys.HOME, keys.ARROW_LEFT, keys.ENTER)
-    remove = "document.querySelector('dialog .danger').click()"
-    browser.run(f"{remove}; {remove}")
-    browser.wait("refusal", lambda: "Now it has\ndelay: 1.0\nprice: 5.00" in browser.text())
-    browser.press(keys.ESCAPE)
 
     browser.run("document.querySelector('td a').click()")  # a reference leads to its row
     browser.wait("airline", lambda: browser.cells() == [["DL", "Delta"]])
@@ -289,57 +275,6 @@ def test_calls_of_mongodbs_shell_are_translated(browser: Browser) -> None:
             {"filter": {"n": {"$numberLong": "9007199254740993"}, "at": {"$date": "2020-01-01T01:02:00.000Z"}}},
         ],
     ]
-
-
-@pytest.mark.slow
-@pytest.mark.variants("firefox")
-def test_an_edit_conflict_shows_both_versions(browser: Browser, client: Client) -> None:
-    """Both versions are there to see, and the next try is for the new one."""
-
-    def put(**more: object) -> None:
-        client.put("/collections/note/1", json=more)
-
-    put(**{"text": "one", "a.b": 1, "n": 2**60 + 1})
-    ready(browser, "/#/data/main/public/note")
-    stop_live(browser)
-    browser.wait("document", lambda: [row[:2] for row in browser.cells()] == [["1", "one"]])
-    keys = browser.keys
-    put(**{"text": "theirs", "a.b": 1, "n": 2**60 + 1})
-    browser.press(keys.ARROW_RIGHT, keys.ENTER, '"mine"', keys.ENTER)
-    browser.wait("refusal", lambda: "Somebody else has changed it, to theirs" in browser.text())
-    assert browser.cells()[0][1] == "theirs" and client.get("/collections/note/1").json()["text"] == "theirs"
-    browser.press(keys.ENTER)
-    browser.wait("changed document", lambda: browser.cells()[0][1] == "mine")
-    browser.press(keys.ARROW_RIGHT, keys.ENTER, str(2**60 + 3), keys.ENTER)  # a name with a dot, and all digits
-    browser.wait("changed document", lambda: browser.cells()[0][2] == str(2**60 + 3))
-    assert client.get("/collections/note/1").json() == {"_id": 1, "text": "mine", "a.b": 2**60 + 3, "n": 2**60 + 1}
-
-    put(text="theirs")
-    browser.press(keys.HOME, keys.ARROW_LEFT, keys.ENTER)
-    browser.wait("dialog", lambda: browser.run("return document.querySelector('dialog .editor')"))
-    browser.run("document.querySelector('dialog .main').click()")
-    browser.wait("refusal", lambda: 'Now it is\n{\n  "_id": 1,\n  "text": "theirs"\n}' in browser.text())
-    put(text="again")
-    remove = "document.querySelector('dialog .danger').click()"
-    browser.run(f"{remove}; {remove}")
-    browser.wait("refusal", lambda: '"text": "again"' in browser.text())
-    browser.run("document.querySelector('dialog .main').click()")
-    browser.wait("end", lambda: not browser.run("return document.querySelector('dialog')"))
-    assert client.get("/collections/note/1").json()["text"] == "mine"
-    client.delete("/collections/note/1")
-    browser.press(keys.ARROW_RIGHT, keys.ARROW_RIGHT, keys.ENTER, "1", keys.ENTER)
-    browser.wait("refusal", lambda: "Somebody else has removed it" in browser.text())
-
-
-@pytest.mark.slow
-@pytest.mark.variants("firefox")
-def test_arrays_are_changed_as_json(browser: Browser, client: Client) -> None:
-    client.sql("CREATE TABLE tag (id integer PRIMARY KEY, names text[])")
-    client.sql("INSERT INTO tag VALUES (1, ARRAY['a', NULL])")
-    ready(browser, "/#/data/main/public/tag")
-    browser.wait("rows", lambda: browser.cells() == [["1", '["a",null]']])
-    browser.press(browser.keys.ARROW_RIGHT, browser.keys.ENTER, '["b\\"", null, "c"]', browser.keys.ENTER)
-    browser.wait("changed row", lambda: client.rows("SELECT names FROM tag") == [[['b"', None, "c"]]])
 
 
 @pytest.mark.slow

@@ -23,7 +23,8 @@ localtime localtimestamp natural not notnull null offset on only or order outer 
 returning right select session_user similar some symmetric system_user table tablesample then to trailing true union
 unique user using variadic verbose when where window with`.split(/\s+/))
 
-export class Catalog {
+/** Its event "load" tells a page that it has been read again. */
+export class Catalog extends EventTarget {
     databases = []
     isRead = false
 
@@ -34,6 +35,7 @@ export class Catalog {
             database.relations = database.relations.filter(relation => !SYSTEM.has(relation.schema))
             for (const relation of database.relations) relation.database = database.name
         }
+        this.dispatchEvent(new Event("load"))
         return this
     }
 

@@ -22,9 +22,10 @@ export class Columns {
     }
 
     /** `widths` has those that the user has set, by name. */
-    show(columns, rows, first, {widths = {}, more = 0} = {}) {
-        this.columns = columns
-        this.widths = columns.map((column, at) => widths[column.name] ?? this.#fitting(column, at, rows, more))
+    show(columns, rows, first, {widths = {}, more = 0, showsTypes} = {}) {
+        Object.assign(this, {columns, showsTypes})
+        this.widths = columns.map((column, at) =>
+            Object.hasOwn(widths, column.name) ? widths[column.name] : this.#fitting(column, at, rows, more))
         this.number = Math.max(4, String(first + rows.length).length + 1)
         this.group.replaceChildren(element("col"), ...columns.map(() => element("col")))
         this.#layOut()
@@ -32,6 +33,7 @@ export class Columns {
 
     #fitting(column, at, rows, more) {
         let width = column.name.length + (column.isKey ? 3 : 0) + more
+        if (this.showsTypes) width = Math.max(width, column.type?.length ?? 0)
         for (const row of rows.slice(0, MEASURED)) width = Math.max(width, lineOf(row[at], column.type).length)
         return Math.min(Math.max(width, WIDTH_MIN), WIDTH_MAX)
     }

@@ -17,34 +17,43 @@ import {structure} from "./structure.js"
 import {isVector, lineOf} from "./values.js"
 import {View} from "./view.js"
 
-const PAGE = 100                     // rows
+const PAGE = 100                     // rows; the server sends fewer if they are large
 const PAUSE_MS = 250                 // between reloads of a table that changes
 const VALUES = 8                     // of a column, to choose from
 const whole = new Intl.NumberFormat("en")
 const clock = new Intl.DateTimeFormat(undefined, {timeStyle: "short"})
 
+/** After a row is added or deleted, the catalog has another count for the side bar, and the page follows it. */
+const recount = () => dispatchEvent(new Event("catalogchange"))
+
+const shapeOf = relation => JSON.stringify({...relation, row_estimate: null})
+
 export class DataPage {
     /** `renew()` reads the catalog again, and replaces this page. */
     constructor(catalog, relation, renew) {
         this.relation = relation
+        this.step = PAGE
+        this.visit = new AbortController()
+        catalog.addEventListener("load", () => this.#learn(catalog), {signal: this.visit.signal})
         this.database = relation.database
         this.view = new View()
         this.source = relation.kind === "collection" ? new Documents(catalog, relation) : new Rows(catalog, relation)
         this.grid = new Grid(relation.name, {
-            save: this.source.canSave && ((row, column, text) => this.#save(row, column, text)),
-            open: row => this.source.open(this.grid.rows[row].whole, () => this.load({isRenewal: true})),
+            save: (row, column, text) => this.#save(row, column, text),
+            open: row => this.source.open(row.whole, this.columns, recount),
             sort: column => this.go({offset: 0, sorted: {name: column.name, isDescending:
                 this.view.sorted?.name === column.name && !this.view.sorted.isDescending}}),
             menu: (column, anchor) => this.#menu(column, anchor), only: (column, value) => this.only(column, value),
-            near: (row, column) => this.#find(this.source.near(this.grid.rows[row].whole, column)),
+            near: (row, column) => this.#find(this.source.near(row.whole, column)),
             resized: ({name}, width) => this.#keep({widths: {...this.view.widths, [name]: width}})})
         this.filter = element("input", {type: "search", spellcheck: "false", id: "where",
             placeholder: this.source.filterHint})
         this.problem = element("p", {class: "problem", role: "alert"})
         this.facts = element("p", {class: "facts", role: "status"})
-        this.back = button("Previous", () => this.go({offset: Math.max(0, this.view.offset - PAGE)}))
-        this.next = button("Next", () => this.go({offset: this.view.offset + PAGE}))
-        this.add = this.source.add && button("New", () => this.source.add(() => this.load()))
+        this.back = button("Previous", () => this.go({offset: Math.max(0, this.view.offset - this.step)}),
+            {"data-repeats": true})
+        this.next = button("Next", () => this.go({offset: this.view.offset + this.step}), {"data-repeats": true})
+        this.add = relation.kind !== "view" && button("New", () => this.source.add(recount))
         this.export = exportButton(async () => ({name: relation.name, ...await this.source.file(this.view)}))
         this.hidden = button("", () => this.#showHidden(), {"aria-haspopup": "menu"})
         this.live = button("Live", () => this.follow(!this.following), {class: "live", hidden: true,
@@ -54,7 +63,7 @@ export class DataPage {
             event.preventDefault()
             this.go({filter: this.filter.value.trim(), offset: 0}, true)
         }}, element("label", {for: "where"}, "where"), this.filter)
-        const where = element("div", {class: "where"}, relation.searches.length > 0 && this.search.element, condition)
+        const where = element("div", {class: "where"}, this.search.element, condition)
         const foot = element("div", {class: "bar foot"}, this.back, this.next, this.add, this.export, this.hidden,
             this.live, this.facts)
         const rows = element("div", {class: "rows"}, this.problem, this.grid.element, foot)
@@ -62,7 +71,7 @@ export class DataPage {
             rows: {label: "Rows", show: () => { where.classList.remove("unused"); return rows }},
             made: {label: "Structure", show: () => {
                 where.classList.add("unused")
-                return structure(relation, () => this.#restructured(renew))
+                return structure(catalog, this.relation, () => this.#restructured(renew))
             }}})
         this.tabs.list.addEventListener("click", () => this.go({tab: this.tabs.chosen}))
         this.tabs.list.addEventListener("keyup", () => this.go({tab: this.tabs.chosen}))
@@ -84,7 +93,7 @@ export class DataPage {
         document.title = `${fullName(this.relation)} · PhantomDB`
         if (!isFirst && `${before.with({tab: ""})}` === `${this.view.with({tab: ""})}`) return
         await this.load({takesFocus: isFirst})
-        if (isFirst) this.follow(remembered.get("live", true))
+        if (isFirst && !this.visit.signal.aborted) this.follow(remembered.get("live", true))
     }
 
     /** Navigates to another view of the table, which is shown once the address changes. `again`: reload if it is the
@@ -106,17 +115,35 @@ export class DataPage {
     /** Shows the changed table, without the parts of the view that may name a column or an index that is gone. */
     #restructured(renew) {
         if (this.element.isConnected) this.#keep({filter: "", search: null, sorted: null, offset: 0})
+        this.visit.abort()
         return renew()
     }
 
+    /** Follows the catalog, which has been read again. */
+    #learn(catalog) {
+        const before = this.relation, now = catalog.find(before.database, before.schema, before.name) ?? before
+        this.relation = this.source.relation = now
+        if (shapeOf(now) !== shapeOf(before)) {
+            const {sorted} = this.view, search = new SearchForm(now, next => this.#find(next))
+            if (sorted && now.kind !== "collection" && !now.columns.some(({name}) => name === sorted.name)) {
+                this.#keep({sorted: null})
+            }
+            this.search.element.replaceWith(search.element)
+            this.search = search
+            search.show(this.view)
+            if (this.tabs.chosen === "made") this.tabs.choose("made")
+        }
+        this.load({isRenewal: true})
+    }
+
     /** Called when the user leaves the page. */
-    leave() { this.following?.abort() }
+    leave() {
+        for (const work of [this.visit, this.following, this.loading]) work?.abort()
+    }
 
     // ---------------------------------------------------------------- columns
 
-    only(column, value, isNot = false) {
-        this.go({filter: this.source.only(this.view.filter, column, value, isNot), offset: 0})
-    }
+    only(column, value) { this.go({filter: this.source.only(this.view.filter, column, value), offset: 0}) }
 
     async #menu(column, anchor) {
         const {sorted, hidden} = this.view, at = this.grid.columns.indexOf(column)
@@ -133,7 +160,7 @@ export class DataPage {
         popup.addEventListener("toggle", event => { if (event.newState === "closed") stopped.abort() })
         try {
             const frequent = isVector(column.type) ? []
-                : await this.source.values(column, this.view, VALUES, stopped.signal)
+                : await this.source.frequent(column, this.view, VALUES, stopped.signal)
             const label = value => value === null ? "null" : lineOf(value, column.type) || "“”"
             values.append(...frequent.map(([value, count]) => item(label(value), () => this.only(column, value),
                 {note: whole.format(count), class: value === null && "null"})))
@@ -166,11 +193,15 @@ export class DataPage {
         const changed = () => {
             if (signal.aborted) return
             this.#say(true, "Live", "Changes are shown as they happen")
-            waits ??= setTimeout(() => {
+            renew()
+        }
+        // An opened cell keeps the rows in their places, and a slow read is not begun anew by each change.
+        const renew = () => {
+            waits ??= setTimeout(async () => {
                 waits = null
-                if (signal.aborted) return
-                if (this.grid.isBusy || document.hidden) changed()
-                else this.load({isRenewal: true})
+                const holds = () => signal.aborted || this.grid.isBusy || document.hidden
+                const isDone = !holds() && !this.loading && await this.load({isRenewal: true, holds})
+                if (!isDone && !signal.aborted) renew()
             }, PAUSE_MS)
         }
         const cut = () => {
@@ -193,31 +224,42 @@ export class DataPage {
         this.live.title = title
     }
 
-    async load({takesFocus = false, isRenewal = false} = {}) {
+    /** `isRenewal`: the same view is read again. Returns false if the answer was dropped because of `holds()`. */
+    async load({takesFocus = false, isRenewal = false, holds} = {}) {
         this.loading?.abort()
-        const loading = this.loading = new AbortController(), {view} = this, {offset, filter, sorted, widths} = view
+        const loading = this.loading = new AbortController(), {view} = this, {offset, sorted, widths} = view
         try {
-            const {columns, rows} = await this.source.read({offset, limit: PAGE + 1, filter, sorted,
-                search: view.search, signal: loading.signal})
-            if (isRenewal && !this.following) return
-            const hasMore = rows.length > PAGE
-            this.positions = columns.map((_column, at) => at).filter(at => !view.hidden.includes(columns[at].name))
-            const visible = this.positions.map(at => columns[at])
-            const page = rows.slice(0, PAGE).map(row => this.#visible(row))
-            const names = visible.map(({name}) => name).join()
-            if (isRenewal && names === this.names) this.grid.renew(page)
+            const {columns, rows, more} = await this.source.read(view, PAGE, loading.signal)
+            if (holds?.()) return false
+            const visible = columns.filter(({name}) => !view.hidden.includes(name))
+            const layout = JSON.stringify([visible, offset, sorted]), isSame = isRenewal && layout === this.layout
+            Object.assign(this, {columns, visible, layout})
+            const page = rows.map(row => this.#cells(row))
+            if (isSame) this.grid.renew(page)
             else this.grid.show(visible, page, {first: offset + 1, sorted, widths})
-            this.names = names
+            if (more) this.step = rows.length
             this.problem.textContent = ""
-            this.back.disabled = offset === 0
-            this.next.disabled = !hasMore
-            this.hidden.hidden = !view.hidden.length
-            this.hidden.textContent = `${view.hidden.length} hidden`
-            this.facts.textContent = this.#sentence(offset, page.length, hasMore)
+            this.next.disabled = !more
+            this.facts.textContent = this.#sentence(offset, page.length, more)
             if (takesFocus) this.grid.body.querySelector("td")?.focus()
         } catch (error) {
-            if (error.name !== "AbortError") this.problem.textContent = error.message
+            if (error.name === "AbortError") return true
+            this.problem.textContent = error.message
+            if (!isRenewal || error.status >= 400 && error.status < 500) this.#empty()
+        } finally {
+            if (this.loading === loading) this.loading = null
         }
+        this.back.disabled = offset === 0
+        this.hidden.hidden = !view.hidden.length
+        this.hidden.textContent = `${view.hidden.length} hidden`
+        return true
+    }
+
+    /** The rows of an earlier answer would pass for those of the view that has failed. */
+    #empty() {
+        this.grid.show(this.visible ?? [], [])
+        this.layout = this.facts.textContent = ""
+        this.next.disabled = true
     }
 
     #sentence(offset, count, hasMore) {
@@ -229,14 +271,18 @@ export class DataPage {
         return `${whole.format(offset + 1)}–${whole.format(last)}${total}`
     }
 
-    /** The cells of a row that are not hidden. */
-    #visible(row) { return Object.assign(this.positions.map(at => row[at]), {whole: row}) }
+    /** A row as the grid takes it. */
+    #cells(whole) {
+        return Object.assign(this.visible.map(({name}) => whole.values.get(name)), {key: whole.key, whole})
+    }
 
-    async #save(number, column, text) {
+    async #save(row, column, text) {
         try {
-            return this.#visible(await this.source.save(this.grid.rows[number].whole, this.positions[column], text))
+            const saved = this.#cells(await this.source.save(row.whole, column, text))
+            announce("Saved")
+            return saved
         } catch (error) {
-            if (error.row) error.row = this.#visible(error.row)
+            if (error.row) error.row = this.#cells(error.row)
             throw error
         }
     }

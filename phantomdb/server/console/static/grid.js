@@ -1,23 +1,24 @@
 // Rows as a table one can walk through with the arrow keys. Enter opens a cell: to read all of it, or to change it.
 //
-//     columns   {name, type, isKey?, isEditable?, target?,        target(value): an address the value leads to
-//                hasNear?, isComputed?}                           isComputed: rows are not sorted or filtered by it
+//     columns   {name, type, isKey?, readOnly?, target?,        target(value): an address the value leads to
+//                hasNear?, isComputed?}                         isComputed: rows are not sorted or filtered by it
+//     rows      arrays of values, each with a `key` if it has one  readOnly: why its cells cannot be changed
 //
 // Rows are rendered as they come into view. The first rows decide the column widths, so nothing shifts later.
 
 import {Columns} from "./columns.js"
 import {announce, button, element} from "./dom.js"
-import {isNumeric, isVector, lineOf, textOf} from "./values.js"
+import {Json, indented, isNumeric, isText, isVector, lineOf, textOf, withLineEnds} from "./values.js"
 
 const BATCH = 200                    // rows rendered at a time
 
 export class Grid {
-    /** The callbacks: save(row number, column number, text or null) returns the row's new values; open(row number)
-     * shows a whole row; sort(column) follows a click on a header; menu(column, button) opens a column's menu;
-     * only(column, value) filters by a value; near(row number, column) shows the nearest rows; resized(column,
-     * characters). An error of save() may carry the current `row`. */
-    constructor(label, {save, open, sort, menu, only, near, resized} = {}) {
-        Object.assign(this, {save, open, sort, menu, only, near})
+    /** The callbacks: save(row, column, text or null) returns the new row; open(row) shows a whole row; sort(column)
+     * follows a click on a header; menu(column, button) opens a column's menu; only(column, value) filters by a value;
+     * near(row, column) shows the nearest rows; resized(column, characters). An error of save() may carry the current
+     * `row`. */
+    constructor(label, {save, open, sort, menu, only, near, resized, showsTypes} = {}) {
+        Object.assign(this, {save, open, sort, menu, only, near, showsTypes})
         this.body = element("tbody")
         this.head = element("thead")
         this.table = element("table", {role: "grid", "aria-label": label})
@@ -35,7 +36,8 @@ export class Grid {
         Object.assign(this, {columns, rows, first, more})
         this.#close()
         const chosen = [...this.head.querySelectorAll("th")].indexOf(document.activeElement?.closest?.("thead th"))
-        this.layout.show(columns, rows, first, {widths, more: (this.sort ? 2 : 0) + (this.menu ? 3 : 0)})
+        this.layout.show(columns, rows, first, {widths, showsTypes: this.showsTypes,
+            more: (this.sort ? 2 : 0) + (this.menu ? 3 : 0)})
         this.head.replaceChildren(element("tr", {}, element("th", {class: "number", scope: "col"},
             element("span", {class: "unseen"}, "Row")), columns.map((column, at) => this.#header(column, at, sorted))))
         this.head.querySelector("button")?.setAttribute("tabindex", 0)
@@ -48,8 +50,10 @@ export class Grid {
         if (cell) cell.tabIndex = 0
     }
 
-    /** New values of one row. */
-    change(number, row) {
+    /** New values of the row with this key, wherever it is now. */
+    #change(key, row) {
+        const number = this.rows.findIndex(one => one.key === key)
+        if (number < 0) return
         this.rows[number] = row
         const line = this.body.children[number]
         if (!line) return
@@ -94,11 +98,13 @@ export class Grid {
         return element("th", {scope: "col", title: `${column.name} ${column.type ?? ""}`.trim(), "aria-sort": direction,
             class: `column-${at} ${isNumeric(column.type) ? "numeric" : ""}`}, element("div", {},
             this.sort && !column.isComputed
-                ? element("button", {type: "button", tabindex: -1, onclick: () => this.sort(column)}, name)
+                ? element("button", {type: "button", tabindex: -1, "data-repeats": true,
+                    onclick: () => this.sort(column)}, name)
                 : element("span", {class: "title"}, name),
             this.menu && !column.isComputed && button("▾", event => this.menu(column, event.currentTarget), {
                 class: "more", tabindex: -1, "aria-haspopup": "menu",
-                "aria-label": `${column.name}: filter, hide, width`}), this.layout.edge(at)))
+                "aria-label": `${column.name}: filter, hide, width`}), this.layout.edge(at)),
+        this.showsTypes && element("small", {}, column.type))
     }
 
     /** Enough rows for what is in view, and some more. */
@@ -125,14 +131,17 @@ export class Grid {
     #row(row, number) {
         const label = this.first + number
         return element("tr", {"aria-rowindex": number + 2}, element("th", {scope: "row", class: "number", tabindex: -1},
-            this.open ? button(label, () => this.open(number), {tabindex: -1, title: "The whole row",
+            this.open ? button(label, () => this.open(this.rows[number]), {tabindex: -1, title: "The whole row",
                 "aria-label": `Row ${label}: show all of it`}) : label), this.columns.map((column, at) => {
             const value = row[at]
             const address = value != null && column.target?.(value)
             const text = lineOf(value, column.type)
             const isNumber = isNumeric(column.type) || typeof value === "number" || value instanceof Number
+                || value instanceof Json && /^(-?\d|\{"\$number)/.test(value.text)
+            const isObject = value instanceof Json ? /^[[{]/.test(value.text)
+                : value !== null && (typeof value === "object" || /^jsonb?$|\[\]$/.test(column.type))
             const kinds = [`column-${at}`, isNumber && "numeric", value === null && "null",
-                value !== null && typeof value === "object" && !isNumber && "object"]
+                isObject && !isNumber && "object"]
             return element("td", {tabindex: -1, class: kinds.filter(Boolean).join(" ")},
                 address ? element("a", {href: address, tabindex: -1}, text) : text)
         }))
@@ -183,7 +192,7 @@ export class Grid {
             this.#fill()
         } else if (event.key === "Enter" || event.key === "F2") {
             event.preventDefault()
-            if (at === 0) this.open?.(number)
+            if (at === 0) this.open?.(this.rows[number])
             else if (event.key === "Enter" && cell.querySelector("a") && jumps) cell.querySelector("a").click()
             else this.#edit(cell)
         } else if (event.key === "c" && jumps && !getSelection().toString() && at > 0) {
@@ -199,54 +208,59 @@ export class Grid {
         this.opened = null
     }
 
+    /** The edit is for the row that was opened, whatever stands at its place when it is saved. */
     #edit(cell) {
         if (!cell || cell.tagName !== "TD") return
         this.#close()
         const number = [...this.body.children].indexOf(cell.parentElement)
         const at = [...cell.parentElement.children].indexOf(cell) - 1
-        const column = this.columns[at], value = this.rows[number][at] ?? null
-        const isEditable = Boolean(this.save && column.isEditable)
-        const written = content => content === null ? ""
-            : column.written?.(content) ?? textOf(content, typeof content === "object" && !isVector(column.type) ? 2 : 0)
-        let before = written(value)
+        let row = this.rows[number]
+        const column = this.columns[at], value = row[at] ?? null
+        const isEditable = Boolean(this.save) && !column.readOnly
+        const written = content => content === null ? "" : this.save && column.type === "jsonb"
+            ? indented(content.text ?? content) : textOf(content, isVector(column.type) ? 0 : 2)
         const text = element("textarea", {spellcheck: "false",
             "aria-label": `${column.name}, row ${this.first + number}`, readonly: !isEditable,
-            placeholder: value === null && "null"})
-        text.value = before
-        const leave = () => { this.#close(); this.body.children[number]?.children[at + 1]?.focus() }
+            placeholder: value === null && (row[at] === null ? "null" : "missing")})
+        text.value = written(value)
+        const leave = () => {
+            if (this.opened !== opened) return
+            this.#close()
+            this.body.children[number]?.children[at + 1]?.focus()
+        }
         const store = async input => {
-            if (input === before) return leave()
+            // An empty field stands for null, too. Only in a column of texts can it mean another value.
+            const isEmptyText = input === "" && row[at] === null && isText(column.type)
+            if (input === null ? row[at] === null : input === written(row[at] ?? null) && !isEmptyText) return leave()
             problem.textContent = ""
-            text.disabled = true
+            text.readOnly = true
             try {
-                const row = await this.save(number, at, input)
+                const saved = await this.save(row, column, input)
                 leave()
-                this.change(number, row)
+                this.#change(row.key, saved)
             } catch (error) {
-                if (error.row) {                               // somebody else was faster
-                    this.change(number, error.row)
-                    before = written(error.row[at] ?? null)
-                }
-                text.disabled = false
+                if (error.row) this.#change(row.key, row = error.row)          // somebody else was faster
+                if (this.opened !== opened) return announce(error.message, true)
+                text.readOnly = false
                 text.focus()
                 problem.textContent = error.message
             }
         }
         const problem = element("p", {role: "alert"})
-        this.opened = element("div", {class: "opened", onkeydown: event => {
+        const save = isEditable && button("Save", () => store(withLineEnds(text.value, written(value))),
+            {class: "main", title: "Enter; Shift-Enter for a new line"})
+        const opened = this.opened = element("div", {class: "opened", onkeydown: event => {
             event.stopPropagation()
             if (event.key === "Escape") leave()
-            else if (event.key === "Enter" && !event.shiftKey && isEditable && event.target === text) {
+            else if (event.key === "Enter" && !event.shiftKey && !event.isComposing && save && event.target === text) {
                 event.preventDefault()
-                store(text.value)
+                save.click()
             }
-        }}, text, problem, element("div", {class: "row"},
-            isEditable && button("Save", () => store(text.value), {class: "main",
-                title: "Enter; Shift-Enter for a new line"}),
-            isEditable && column.isNullable && button("Set to null", () => store(null)),
+        }}, text, problem, column.readOnly && element("small", {}, column.readOnly), element("div", {class: "row"},
+            save, isEditable && column.isNullable && button("Set to null", () => store(null)),
             button(isEditable ? "Cancel" : "Close", leave, {title: "Esc"}),
             column.hasNear && value !== null
-                ? button("Nearest rows", () => { this.#close(); this.near(number, column) })
+                ? button("Nearest rows", () => { this.#close(); this.near(row, column) })
                 : this.only && !column.isComputed && button("Only these",
                     () => { this.#close(); this.only(column, value) }, {title: "Only rows with this value"})))
         const box = cell.getBoundingClientRect(), frame = this.element.getBoundingClientRect()

@@ -1,11 +1,11 @@
 // What the dialogs for one row or document share, including the handling of concurrent changes.
 //
-// A value that has changed since it was read is never overwritten: each change has the old value in its condition. The
-// user then sees both values, and the next attempt compares with the current one.
+// A value that has changed since it was read is never overwritten: the server refuses the edit. The user then sees both
+// values, and the next attempt is for the current one.
 
 import {addressOf, quoted} from "./catalog.js"
-import {announce, button, element} from "./dom.js"
-import {textOf} from "./values.js"
+import {announce, button, confirmed, element} from "./dom.js"
+import {Json, isNumeric, textOf} from "./values.js"
 
 /** `row`: as it is now. */
 export class Changed extends Error {
@@ -24,33 +24,32 @@ export const goOn = "Repeat the action to proceed anyway."
 export function actions(works, remove, done) {
     const problem = element("p", {class: "problem", role: "alert"})
     const run = async (work, notice) => {
-        try {
-            await work()
-            bar.closest("dialog").close()
-            announce(notice)
-            done()
-        } catch (error) {
-            problem.textContent = error.message
-        }
+        await work()
+        bar.closest("dialog")?.close()
+        announce(notice)
+        done()
     }
+    const show = error => { problem.textContent = error.message }
+    const ask = () => confirmed("Delete it?", "This cannot be undone.", "Delete it",
+        () => run(remove, "Deleted").catch(show))
     const bar = element("div", {class: "bar"}, Object.entries(works).map(([label, work]) =>
-        button(label, () => run(work, "Saved"), {class: "main"})), remove && button("Delete", event => {
-        if (event.target.textContent === "Delete") event.target.textContent = "Really delete?"
-        else run(remove, "Deleted")
-    }, {class: "danger"}))
+        button(label, () => run(work, "Saved").catch(show), {class: "main"})),
+    remove && button("Delete", ask, {class: "danger"}))
     return [problem, bar]
 }
 
 /** For a column that refers to another table: a function from a value to the page that shows only that row. */
-export function leadsTo(catalog, relation, name) {
+export function leadsTo(catalog, relation, name, type) {
     const reference = relation.references.find(({columns}) => columns.length === 1 && columns[0] === name)
     const target = reference && catalog.find(relation.database, reference.target_schema, reference.target)
     if (!target) return undefined
     const [column] = reference.target_columns
+    const json = value => value instanceof Json ? value.text : isNumeric(type) ? value : JSON.stringify(value)
     return value => addressOf(target, target.kind === "collection"
-        ? `{${JSON.stringify(column)}: ${JSON.stringify(value)}}` : `${quoted(column)} = ${literal(value)}`)
+        ? `{${JSON.stringify(column)}: ${json(value)}}` : `${quoted(column)} = ${operand(textOf(value), type)}`)
 }
 
-export const literal = value => typeof value === "number" || value instanceof Number ? `${value}`
-    : `'${textOf(value).replaceAll("'", "''")}'`
+export const literal = text => `'${text.replaceAll("'", "''")}'`
 
+/** A cell as a person would write it into a condition. */
+export const operand = (text, type) => isNumeric(type) && /^-?\d{1,18}$/.test(text) ? text : literal(text)

@@ -91,5 +91,6 @@ export function asRows(documents, known = []) {
     }
     const columns = [...types].map(([name, type]) =>
         ({name, type: type ?? (numbers.get(name) ? "numeric" : undefined)}))
-    return {columns, rows: documents.map(source => columns.map(({name}) => source[name]))}
+    return {columns, rows: documents.map(source => columns.map(({name}) =>
+        Object.hasOwn(source, name) ? source[name] : undefined))}
 }

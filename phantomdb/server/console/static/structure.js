@@ -2,6 +2,7 @@
 
 import {addColumn, dropColumn, editColumn} from "./altering/columns.js"
 import {addIndex, dropIndex, renameIndex} from "./altering/indexes.js"
+import {addKey, addReference, dropReference} from "./altering/keys.js"
 import {addPolicy, dropPolicy, editPolicy, switchRowSecurity} from "./altering/policies.js"
 import {button, element} from "./dom.js"
 import {titledTable, unseen} from "./tables.js"
@@ -11,9 +12,9 @@ const rules = (title, list) =>
     titledTable(title, ["Name", "Definition"], list.map(rule => [rule.name, rule.definition]))
 
 /** `renew()` reads the catalog again, and shows the page anew. */
-export function structure(relation, renew) {
+export function structure(catalog, relation, renew) {
     const {kind, columns, primary_key: key, indexes, references, comment, checks, triggers, policies} = relation
-    const table = {relation, renew}, isSecured = relation.row_security
+    const table = {catalog, relation, renew}, isSecured = relation.row_security
     const tool = (label, open) => button(label, () => open(table), {"aria-label": label})
 
     /** The buttons at the end of a line. `opens`: by their labels. */
@@ -25,21 +26,26 @@ export function structure(relation, renew) {
     const columnCells = column => [column.name, column.type,
         listed(key.includes(column.name) && "key", column.nullable === false && "not null",
             column.identity && "identity"), column.generated ? `= ${column.generated}` : column.default, column.comment]
-    const indexCells = index => [index.name, index.parts.join(", "),
+    const indexCells = index => [index.name,
+        index.parts.map((part, at) => index.descending?.includes(at) ? `${part} DESC` : part).join(", "),
         listed(index.method, index.unique && "unique", index.where && `where ${index.where}`,
             index.state && index.state !== "public" && `being built: ${index.state}`),
         actions("index", index, {Rename: renameIndex, Drop: dropIndex})]
+    const referenceCells = ({columns: from, target, target_columns: to}) =>
+        [from.join(", "), `${target} (${to.join(", ")})`]
 
     return element("div", {class: "structure", tabindex: 0, role: "region", "aria-label": "Structure"},
         comment && element("p", {}, comment),
         kind !== "table" ? titledTable("Columns", columnHeads, columns.map(columnCells))
             : titledTable("Columns", [...columnHeads, unseen("Change")], columns.map(column => [...columnCells(column),
                 actions("column", column, {Edit: editColumn, Drop: dropColumn})]), "None.",
-            tool("New column", addColumn)),
+            tool("New column", addColumn), !key.length && tool("Add a key", addKey)),
         kind !== "view" && titledTable("Indexes", ["Name", "On", "Rules", unseen("Change")], indexes.map(indexCells),
             key.length ? "None besides the key." : "None.", tool("New index", addIndex)),
-        titledTable("References", ["From", "To"], references.map(reference => [reference.columns.join(", "),
-            `${reference.target} (${reference.target_columns.join(", ")})`])),
+        kind !== "table" ? titledTable("References", ["From", "To"], references.map(referenceCells))
+            : titledTable("References", ["From", "To", unseen("Change")], references.map(reference => [
+                ...referenceCells(reference), actions("reference", reference, {Drop: dropReference})]), "None.",
+            tool("New reference", addReference)),
         rules("Checks", checks), rules("Triggers", triggers),
         kind !== "view" && titledTable(
             isSecured || !policies.length ? "Policies" : "Policies, without effect: row security is off",

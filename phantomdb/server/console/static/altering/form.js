@@ -1,6 +1,6 @@
 // The dialog for a change of a table's structure: fields, the SQL that they mean, and a button that runs that text.
 //
-// Here and in the files beside it, `table` is {relation, renew}: what the catalog says, and how to show it anew.
+// Here and in the files beside it, `table` is {catalog, relation, renew}: what is there, and how to show it anew.
 
 import {runSql} from "../api.js"
 import {announce, button, dialog, element} from "../dom.js"
