@@ -144,4 +144,4 @@ nav:
           - internals/console-code.md
       - Formats: [formats.md, internals/formats-*.md]
       - Decisions: [decisions/README.md, decisions/0*.md]
-      - Extending: [reference/plugin.md, internals/adding-*.md]
+      - Extending: [reference/plugin.md, internals/plans-and-indexes.md, internals/adding-*.md]

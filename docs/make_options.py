@@ -7,6 +7,10 @@ from pathlib import Path
 from phantomdb.core.options import Options
 from phantomdb.server import ServerOptions
 
+# For tests and for the server itself. They follow the storage's design, so users get no promise of them.
+INTERNAL = "| `file_system`", "| `replicated`", "| `level0_", "| `log_segment_bytes`"
+FOR_USERS = "".join(row for row in Options.table().splitlines(keepends=True) if not row.startswith(INTERNAL))
+
 PAGE = f"""# Options
 
 Made by `python docs/make_options.py`; `tests/docs/test_docs.py` fails when it is out of date. On the command line
@@ -25,8 +29,9 @@ when to change which.
 - Options whose default is "a share of `memory_bytes`" together take at most half of
   [that budget](../operations/memory.md). Queries use as many threads as the container has processors.
 - The others hold for one opening.
+- Options that this page lacks are internal, and may change or go in any release.
 
-{Options.table()}
+{FOR_USERS}
 ## The server
 
 Options of `phantomdb serve`, and of `phantomdb.server.ServerOptions` for programs.

@@ -1,6 +1,6 @@
-"""Writes the pages api.md and plugin.md of docs/reference from the source: `python docs/make_reference.py`.
+"""Writes the pages of reference from the source: `python docs/make_reference.py`.
 
-Both pages are edited by hand, except for what follows a marker, up to `<!-- end -->`:
+The pages are edited by hand, except for what follows a marker, up to `<!-- end -->`:
 
     <!-- phantomdb.open -->                     a function, or a class with its public members
     <!-- phantomdb.Result: fetchone scalar -->  a class with these members only, or a module with these definitions
@@ -22,7 +22,10 @@ from functools import cache
 from pathlib import Path
 from types import ModuleType
 
-PAGES = [Path(__file__).parent / "reference" / name for name in ("api.md", "plugin.md")]
+PAGES = [
+    Path(__file__).parent / name
+    for name in ("reference/api.md", "reference/plugin.md", "internals/plans-and-indexes.md")
+]
 MARKED = re.compile(r"^(<!-- (phantomdb[\w.]+)(?:: ([\w\s-]+?))? -->\n).*?^(?=<!-- end -->)", re.MULTILINE | re.DOTALL)
 COLUMNS = 120
 

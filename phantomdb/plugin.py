@@ -2,7 +2,8 @@
 
     from phantomdb.plugin import Builder, plan
 
-Errors come from `phantomdb.errors`. docs/reference/plugin.md describes each name.
+Errors come from `phantomdb.errors`. docs/reference/plugin.md describes the names that stay, and
+docs/internals/plans-and-indexes.md those that may change in any release.
 """
 
 from phantomdb.core._ext.rows.index_search import EntryReader

@@ -21,7 +21,6 @@ from hypothesis import HealthCheck, settings  # noqa: E402
 
 import phantomdb  # noqa: E402
 from tests.support.needs import need  # noqa: E402
-from tests.support.released import COMMITS, Release, built  # noqa: E402
 
 pytest_plugins = ["tests.soak.units", "tests.support.seeds", "tests.support.tiers"]
 pytest.register_assert_rewrite("tests.support.lock_schedules")
@@ -94,12 +93,6 @@ def pytest_collection_finish() -> None:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     for marker in item.iter_markers("needs"):
         need(*marker.args)
-
-
-@pytest.fixture(scope="session", params=COMMITS)
-def released(request: pytest.FixtureRequest) -> Release:
-    """Each release that has clients and clusters, built. For long tests."""
-    return built(request.param)
 
 
 @pytest.fixture

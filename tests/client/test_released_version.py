@@ -1,6 +1,6 @@
-"""Clients and servers of this version and of each released one work with each other, as during a rolling upgrade.
+"""Clients and servers of this version and of the last release work with each other, as during a rolling upgrade.
 
-The quick twins: tests/protocol/protocol.json has sessions of version 1 as bytes, and test_files.py a client held to it.
+Those of earlier releases are refused with advice; tests/protocol/test_calls.py has the quick twins of that test.
 """
 
 from __future__ import annotations
@@ -12,11 +12,10 @@ from pathlib import Path
 import pytest
 
 from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
-from tests.support.released import Release
+from tests.support.released import BEFORE_GROUPS, NEWEST, WITH_TYPES, built
 
 pytestmark = pytest.mark.long
 
-# It uses only what all versions have.
 PROGRAM = """
 import asyncio, datetime, decimal, pathlib, sys
 import phantomdb, phantomdb.aio, phantomdb.dbapi, pyarrow
@@ -77,17 +76,20 @@ async def awaited():
             print((await db.sql("SELECT count(*) FROM item WHERE price = 9")).scalar())
 
 asyncio.run(awaited())
+db.sql("CREATE ROLE member")
+with db.session(role="member", claims={"sub": "ada"}) as ada:
+    assert ada.sql("SELECT current_user").scalar() == "member"
+db.checkpoint("copy")
 db.close()
 """
 OUTPUT = "UniqueViolation 23505 item_pkey\n['-1', '0']\n2500 update {'itemById': {'id': 0}}\n2\n"
 
 
-@pytest.mark.parametrize("is_encrypted", [False, True], ids=["plain", "encrypted"])
-@pytest.mark.parametrize("old", ["client", "server"])
-def test_released_and_present_clients_and_servers_work_together(
-    released: Release, tmp_path: Path, old: str, is_encrypted: bool
-) -> None:
-    client, server = (released.python if side == old else [sys.executable] for side in ("client", "server"))
+def run_program(
+    commit: str, old: str, tmp_path: Path, *, is_encrypted: bool = False
+) -> subprocess.CompletedProcess[str]:
+    """Runs PROGRAM against a server. `old`: which of the two is of that release."""
+    client, server = (built(commit).python if side == old else [sys.executable] for side in ("client", "server"))
     command = [*server, "-m", "phantomdb.cli", "serve", "data", "--port", "0", "--node-port", "0", "--log-level=error"]
     with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as process:
         try:
@@ -96,7 +98,7 @@ def test_released_and_present_clients_and_servers_work_together(
             if is_encrypted:
                 url += "?server=" + public_of(secret_of(tmp_path / "data" / SECRET_FILE))
             (tmp_path / "program").mkdir()
-            done = subprocess.run(
+            return subprocess.run(
                 [*client, "-c", PROGRAM, url],
                 cwd=tmp_path / "program",
                 capture_output=True,
@@ -106,4 +108,17 @@ def test_released_and_present_clients_and_servers_work_together(
             )
         finally:
             process.terminate()
-    assert done.stdout == OUTPUT, done.stderr
+
+
+@pytest.mark.parametrize("is_encrypted", [False, True], ids=["plain", "encrypted"])
+@pytest.mark.parametrize("old", ["client", "server"])
+def test_released_and_present_clients_and_servers_work_together(tmp_path: Path, old: str, is_encrypted: bool) -> None:
+    done = run_program(NEWEST, old, tmp_path, is_encrypted=is_encrypted)
+    assert (done.returncode, done.stdout) == (0, OUTPUT), done.stderr
+
+
+@pytest.mark.parametrize("commit", [BEFORE_GROUPS, WITH_TYPES])
+@pytest.mark.parametrize("old", ["client", "server"])
+def test_a_peer_of_an_earlier_release_is_refused_with_advice(tmp_path: Path, commit: str, old: str) -> None:
+    done = run_program(commit, old, tmp_path)
+    assert done.returncode and not done.stdout and f"upgrade the {old}" in done.stderr, done.stderr

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from tests.support.pages import PYTHON_BLOCK
+from tests.support.pages import python_of
 from tests.support.paths import ROOT, environment
 from tests.support.registries import without_traces
 
@@ -24,17 +24,6 @@ PATH = re.compile(rf"`((?:{'|'.join(SOURCE_FOLDERS)}|clients)/[\w./-]*)`")
 SOURCE_SUFFIXES = {".py", ".pyi", ".pyx", ".pxd", ".h", ".js", ".html", ".json"}
 PAGE_PATH = re.compile(r"(?<![\w/])docs/[\w/-]+\.md\b")
 TEST_NAME = re.compile(r"`(tests/[\w/]+\.py)(?:::(\w+))?`")
-
-
-def python_of(page: Path) -> str:
-    """All Python of a page as one program with the page's own line numbers."""
-    text = page.read_text("utf-8")
-    lines = [""] * (text.count("\n") + 1)
-    for found in PYTHON_BLOCK.finditer(text):
-        first = text.count("\n", 0, found.start(1))
-        block = found[1].splitlines()
-        lines[first : first + len(block)] = block
-    return "\n".join(lines)
 
 
 def named_tests(page: Path) -> list[tuple[str, str]]:
@@ -71,9 +60,9 @@ def test_made_page_is_up_to_date(name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["api", "plugin"])
+@pytest.mark.parametrize("name", ["reference/api", "reference/plugin", "internals/plans-and-indexes"])
 def test_reference_has_the_docstrings_of_today(name: str) -> None:
-    path = ROOT / "docs" / "reference" / f"{name}.md"
+    path = ROOT / "docs" / f"{name}.md"
     made = runpy.run_path(str(ROOT / "docs" / "make_reference.py"))["page"](path)
     assert made.count("\n### ") > 10
     assert path.read_text("utf-8") == made, "make it again: python docs/make_reference.py"

@@ -12,6 +12,7 @@ import pytest
 
 from tests.support.pages import Terminal, blocks, commands, is_as_shown
 from tests.support.paths import ROOT
+from tests.support.released import NEWEST, unpack
 from tests.support.server.console import Browser
 from tests.support.waiting import until
 
@@ -91,6 +92,13 @@ def stack() -> Iterator[ExitStack]:
 def test_the_embedded_steps_print_what_is_shown(tmp_path: Path, stack: ExitStack) -> None:
     terminal = stack.enter_context(closing(Terminal(tmp_path)))
     assert follow(PAGE[: PAGE.index("## 4. Start a server")], terminal, stack) == 6
+
+
+def test_the_embedded_steps_of_the_last_release_still_print_what_is_shown(tmp_path: Path, stack: ExitStack) -> None:
+    unpack(NEWEST, folder := tmp_path / NEWEST, "docs/start/tutorial.md")
+    page = (folder / "docs" / "start" / "tutorial.md").read_text("utf-8")
+    terminal = stack.enter_context(closing(Terminal(tmp_path)))
+    assert follow(page[: page.index("## 4. Start a server")], terminal, stack) == 6
 
 
 @pytest.mark.long

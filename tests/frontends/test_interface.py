@@ -25,7 +25,9 @@ def sources(folder: str) -> list[Path]:
 
 
 def test_the_reference_has_each_published_name() -> None:
-    page = (ROOT / "docs" / "reference" / "plugin.md").read_text("utf-8")
+    page = "".join(
+        (ROOT / "docs" / name).read_text("utf-8") for name in ("reference/plugin.md", "internals/plans-and-indexes.md")
+    )
     assert not [name for name in plugin.__all__ if not re.search(rf"`{name}`|^### {name}$", page, re.MULTILINE)]
 
 

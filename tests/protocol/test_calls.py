@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
+import phantomdb
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.files.files import FileFormat
 from phantomdb.core.files.importing import Import

@@ -1,4 +1,4 @@
-"""Prints the GraphQL schema of graphql.sql, which is stored for each release as schema-COMMIT.graphql.xz."""
+"""Prints the GraphQL schema of graphql.sql, which is stored for the last release as schema-COMMIT.graphql.xz."""
 
 from __future__ import annotations
 

@@ -18,6 +18,17 @@ PYTHON_BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 _END = b"-- end of a command --\n"
 
 
+def python_of(page: Path) -> str:
+    """All Python of a page as one program with the page's own line numbers."""
+    text = page.read_text("utf-8")
+    lines = [""] * (text.count("\n") + 1)
+    for found in PYTHON_BLOCK.finditer(text):
+        first = text.count("\n", 0, found.start(1))
+        block = found[1].splitlines()
+        lines[first : first + len(block)] = block
+    return "\n".join(lines)
+
+
 def blocks(page: str) -> list[tuple[str, str]]:
     """The language and the text of each block of code."""
     return re.findall(r"^```(\w*)\n(.*?)^```", page, re.MULTILINE | re.DOTALL)

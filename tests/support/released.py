@@ -1,4 +1,4 @@
-"""Released versions beside the present one, for tests of what was promised. conftest.py has the fixture `released`.
+"""Released versions beside the present one, for tests of what was promised.
 
 A release is taken from git's history and compiled into build/released/ once, which takes minutes: such tests are long.
 It runs with this interpreter and its packages. It is not optimized, so it is no baseline for benchmarks.
@@ -18,8 +18,8 @@ from tests.support.paths import ROOT
 
 BEFORE_GROUPS = "799e944"
 WITH_GROUPS = "f251e1f"
-NEWEST = "8c120bf"
-COMMITS = BEFORE_GROUPS, WITH_GROUPS, NEWEST  # all releases that have clients and clusters
+WITH_TYPES = "8c120bf"
+NEWEST = "58bb956"  # 0.4.0: the only release whose clients and nodes work with this one
 
 
 class Release:

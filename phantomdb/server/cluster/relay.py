@@ -149,8 +149,7 @@ class Relay:
             MAX_STALENESS_S.set(max_staleness_s)
             await self._app(scope, receive, send)
         elif (
-            member.runs_anywhere
-            and member.is_sound
+            member.is_sound
             and passed_on in (None, TO_ROWS)
             and scope["path"].startswith(STATEMENTS)
             and b"phantom-transaction" not in headers

@@ -115,8 +115,6 @@ class MemberView(Admitting):
     def neighbours(self) -> Collection[int]:
         """The nodes whose ports this one can reach."""
 
-    runs_anywhere = True
-
     @abstractmethod
     def leader_of(self, hash_slot: int) -> int:
         """The node that leads the group of a hash slot as far as this node knows, or 0."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import json
 import os
 import subprocess
 import sys
@@ -20,9 +21,9 @@ from phantomdb.cluster import members
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.listening import reserve
 from tests.support.cluster.isolation_checker import Workload
-from tests.support.cluster.servers import Server, are_equal, eventually, groups_are_whole, spread, status
+from tests.support.cluster.servers import Server, eventually, groups_are_whole, spread, status
 from tests.support.indexes import column, plan_of
-from tests.support.released import BEFORE_GROUPS, NEWEST, WITH_GROUPS, Release, built
+from tests.support.released import BEFORE_GROUPS, NEWEST, WITH_GROUPS, WITH_TYPES, Release, built
 
 pytestmark = pytest.mark.long(split=True)
 
@@ -31,6 +32,21 @@ pytestmark = pytest.mark.long(split=True)
 def stack() -> Iterator[ExitStack]:
     with ExitStack() as made:
         yield made
+
+
+def run_by(released: Release, *arguments: str) -> str:
+    """What that release's Python prints. The present client refuses the nodes of all releases but the last."""
+    return subprocess.run([*released.python, *arguments], capture_output=True, text=True, check=True).stdout
+
+
+def fill(released: Release, url: str, program: str) -> None:
+    """Runs a program with that release's client `db`."""
+    run_by(released, "-c", f"import datetime, phantomdb\ndb = phantomdb.connect({url!r})\n{program}")
+
+
+def has_three_voters(released: Release, server: Server) -> bool:
+    found = json.loads(run_by(released, "-m", "phantomdb.cli", "cluster", "status", server.url, "--json"))
+    return found["survives"] == 1 and all(node["lag_s"] == 0 for node in found["nodes"])
 
 
 def three_nodes(released: Release, folder: Path, stack: ExitStack) -> tuple[dict[int, Server], str]:
@@ -43,7 +59,7 @@ def three_nodes(released: Release, folder: Path, stack: ExitStack) -> tuple[dict
             folder / str(number), f"--node-port={node}", f"--peer-port={peer}", *join, python=released.python
         )
         stack.callback(lambda server=servers[number]: server.process.stdout.closed or server.kill())
-    eventually(lambda: are_equal(servers[1], 3))
+    eventually(lambda: has_three_voters(released, servers[1]))
     return servers, "phantomdb://" + ",".join(server.address for server in servers.values())
 
 
@@ -109,17 +125,19 @@ def test_a_rolling_upgrade_loses_no_acknowledged_write(
 def test_an_upgraded_cluster_shards_tables_after_finalize(tmp_path: Path, stack: ExitStack) -> None:
     released = built(BEFORE_GROUPS)
     servers, url = three_nodes(released, tmp_path, stack)
-    workload = Workload(url, tmp_path / "history", ["serializable", "snapshot", "statement"], released.python)
-    stack.callback(workload.close)
-    workload.goes_on()
+    fill(released, url, "db.sql('CREATE TABLE note AS SELECT * FROM generate_series(1, 100) n')")
     upgrade_all(servers)
     eventually(lambda: status(servers[1])["format"] == members.FORMAT_OF_GROUPS)
+    workload = Workload(url, tmp_path / "history")
+    stack.callback(workload.close)
+    workload.goes_on()
     eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
     workload.goes_on()
     spread(servers[1])
     with phantomdb.connect(url) as db:
         eventually(lambda: db.sql("ALTER TABLE list PARTITION BY HASH (id)") is not None)
-    workload.goes_on(30)  # its clients are still of the released version
+        assert column(db, "SELECT count(*) FROM note") == [100]
+    workload.goes_on(30)
     assert servers[2].stop() == 0
     workload.goes_on(30)
     workload.check()
@@ -190,16 +208,16 @@ def test_a_new_node_migrates_tables_whose_groups_old_nodes_lead(tmp_path: Path, 
         assert db.verify()["index_entries"] == 12_000
 
 
-@pytest.mark.parametrize("commit", [BEFORE_GROUPS, WITH_GROUPS])
+@pytest.mark.parametrize("commit", [BEFORE_GROUPS, WITH_TYPES])
 def test_a_rolling_upgrade_from_an_older_release_is_refused(commit: str, tmp_path: Path, stack: ExitStack) -> None:
     released = built(commit)
     servers, _ = three_nodes(released, tmp_path, stack)
     assert servers[3].stop() == 0
     command = [sys.executable, "-m", "phantomdb.cli", "serve", str(tmp_path / "3"), "--port=0", *servers[3].more]
     refused = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
-    assert refused.returncode and "0.3.0" in refused.stderr
+    assert refused.returncode and "must start from 0.4.0" in refused.stderr
     servers[3].start(python=released.python)
-    eventually(lambda: are_equal(servers[1], 3))
+    eventually(lambda: has_three_voters(released, servers[1]))
 
 
 def test_nodes_of_both_versions_see_each_others_locks(tmp_path: Path, stack: ExitStack) -> None:
@@ -257,12 +275,15 @@ def test_sessions_move_between_nodes_of_both_versions(tmp_path: Path, stack: Exi
 
 
 def test_outdated_indexes_are_built_again_after_finalize(tmp_path: Path, stack: ExitStack) -> None:
-    servers, url = three_nodes(built(WITH_GROUPS), tmp_path, stack)
-    spread(servers[1])
-    with phantomdb.connect(url) as db:
-        db.sql("CREATE TABLE host (ip inet PRIMARY KEY, doc jsonb) PARTITION BY HASH (ip)")
-        db.sql("CREATE INDEX by_doc ON host USING gin (doc)")
-        db.sql("INSERT INTO host SELECT ('1.1.1.' || n)::inet, to_jsonb(n) FROM generate_series(1, 250) n")
+    released = built(WITH_GROUPS)
+    servers, url = three_nodes(released, tmp_path, stack)
+    run_by(released, "-m", "phantomdb.cli", "cluster", "spread", url)
+    for text in (
+        "CREATE TABLE host (ip inet PRIMARY KEY, doc jsonb) PARTITION BY HASH (ip)",
+        "CREATE INDEX by_doc ON host USING gin (doc)",
+        "INSERT INTO host SELECT ('1.1.1.' || n)::inet, to_jsonb(n) FROM generate_series(1, 250) n",
+    ):
+        fill(released, url, f"db.sql({text!r})")
     queries = {
         "SELECT host(ip) FROM host WHERE ip BETWEEN '1.1.1.9' AND '1.1.1.10' ORDER BY ip": ["1.1.1.9", "1.1.1.10"],
         "SELECT host(ip) FROM host WHERE doc @> '7'": ["1.1.1.7"],
@@ -281,19 +302,18 @@ def test_outdated_indexes_are_built_again_after_finalize(tmp_path: Path, stack: 
         assert column(db, "SELECT count(*) FROM host") == [253]
 
 
-def test_an_index_over_the_text_of_a_time_stays_right_in_a_rolling_upgrade(tmp_path: Path, stack: ExitStack) -> None:
+def test_an_index_over_the_text_of_a_time_stays_right_in_an_upgrade(tmp_path: Path, stack: ExitStack) -> None:
     """0.3.0 has stored the text with JSON's quotes."""
-    servers, url = three_nodes(built("8c120bf"), tmp_path, stack)
-    with phantomdb.connect(url) as db:
-        db.sql("CREATE TABLE event (_id integer PRIMARY KEY, o jsonb)")
-        db.collection("event").insert_many([{"_id": n, "o": {"at": datetime(1800 + n, 1, 1)}} for n in range(200)])
-        db.sql("CREATE INDEX by_time ON event ((o ->> 'at'))")
+    released = built(WITH_TYPES)
+    servers, url = three_nodes(released, tmp_path, stack)
+    program = """db.sql("CREATE TABLE event (_id integer PRIMARY KEY, o jsonb)")
+db.collection("event").insert_many([{"_id": n, "o": {"at": datetime.datetime(1800 + n, 1, 1)}} for n in range(200)])
+db.sql("CREATE INDEX by_time ON event ((o ->> 'at'))")"""
+    fill(released, url, program)
     query = "SELECT _id FROM event WHERE o ->> 'at' BETWEEN '1999' AND '2100' ORDER BY o ->> 'at'"
+    upgrade_all(servers)
     for number, server in servers.items():
-        assert server.stop() == 0
-        server.start()
-        eventually(lambda server=server: status(server)["survives"] == 1)
-        with phantomdb.connect(url) as db:
+        with phantomdb.connect(server.url) as db:
             db.collection("event").update_one({"_id": number}, {"$set": {"o.at": datetime(2000 + number, 1, 1)}})
     with phantomdb.connect(url) as db:
         assert column(db, query) == [199, 1, 2, 3]
@@ -303,13 +323,13 @@ def test_an_index_over_the_text_of_a_time_stays_right_in_a_rolling_upgrade(tmp_p
 
 
 def test_large_values_leave_their_rows_only_after_finalize(tmp_path: Path, stack: ExitStack) -> None:
-    """The older nodes get rules and range deletes for the ids of large values, but no such value."""
-    servers, url = three_nodes(built(NEWEST), tmp_path, stack)
-    spread(servers[1])
+    """A cluster of 0.3.0 keeps its format until then, with rules and range deletes for the ids of large values."""
+    released = built(WITH_TYPES)
+    servers, url = three_nodes(released, tmp_path, stack)
+    run_by(released, "-m", "phantomdb.cli", "cluster", "spread", url)
     columns, body = "(id integer PRIMARY KEY, n integer, body bytea)", os.urandom(20_000)
     tables = ["early", "late", "plain"]
-    with phantomdb.connect(url) as db:
-        db.sql(f"CREATE TABLE early {columns} PARTITION BY HASH (id)")
+    fill(released, url, f"db.sql('CREATE TABLE early {columns} PARTITION BY HASH (id)')")
 
     def change_through_each() -> None:
         for server, table in itertools.product(servers.values(), tables):
@@ -318,16 +338,12 @@ def test_large_values_leave_their_rows_only_after_finalize(tmp_path: Path, stack
                 db.sql(f"UPDATE {table} SET n = n + 1")
                 assert set(column(db, f"SELECT body FROM {table}")) == {body}
 
-    for number, server in servers.items():
-        assert server.stop() == 0
-        server.start()
-        eventually(lambda server=server: status(server)["survives"] == 1 and groups_are_whole(server))
-        if number == 1:
-            let_lead(url, server, number)
-            with phantomdb.connect(f"phantomdb://{server.address}") as db:
-                db.sql(f"CREATE TABLE late {columns} PARTITION BY HASH (id); CREATE TABLE plain {columns}")
-                db.sql("TRUNCATE early, late, plain")
-        change_through_each()
+    upgrade_all(servers)
+    eventually(lambda: groups_are_whole(servers[1]))
+    with phantomdb.connect(url) as db:
+        db.sql(f"CREATE TABLE late {columns} PARTITION BY HASH (id); CREATE TABLE plain {columns}")
+        db.sql("TRUNCATE early, late, plain")
+    change_through_each()
     formats = [tmp_path / str(number) / "FORMAT" for number in servers]
     assert not any(path.read_text().startswith("7") for path in formats)
     eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)

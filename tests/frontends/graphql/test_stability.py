@@ -128,10 +128,9 @@ def _stored(commit: str) -> str:
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("commit", [NEWEST, "5933d33"])
-def test_the_schema_of_a_release_has_no_breaking_change(commit: str) -> None:
+def test_the_schema_of_the_last_release_has_no_breaking_change() -> None:
     with graphql_database((SAMPLES / "graphql.sql").read_text("utf-8")) as db:
-        assert find_breaking_changes(build_schema(_stored(commit)), db.frontend("graphql").schema.graphql) == []
+        assert find_breaking_changes(build_schema(_stored(NEWEST)), db.frontend("graphql").schema.graphql) == []
         assert data_of(db, "{ person { issue } hotel { addressObject } }") == {
             "person": [{"issue": 7}],
             "hotel": [{"addressObject": 8}],

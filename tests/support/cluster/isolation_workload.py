@@ -3,7 +3,7 @@
 Arguments: URL LEVELS [spread]. With the last, the tables are sharded by their ids, so unique names lie in other groups.
 
 They work until the standard input ends. Each line of the output is a transaction as isolation_checker.py reads it, and
-the last one is what the database holds then. It uses only what every released version offers, unless it shards.
+the last one is what the database holds then. It uses only what the last release offers.
 """
 
 from __future__ import annotations
