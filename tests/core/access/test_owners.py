@@ -200,7 +200,7 @@ def test_each_kind_of_work_needs_the_owner(app: Any) -> None:
     ]
     for change in changes:
         with pytest.raises(InsufficientPrivilege, match="must be owner"):
-            app.run(lambda rows, change=change: app.define(rows, lambda _catalog: change))
+            app.run_statement(lambda rows, change=change: app.define(rows, lambda _catalog: change))
     assert len(changes[0]) == 3
 
 

@@ -55,6 +55,19 @@ def test_a_backlog_lacks_a_lost_column_that_was_never_granted(db: phantomdb.Data
     assert rows[0] == ((1,), {"id": 1, "name": "Ada"}) and "4111" not in str(rows)
 
 
+@pytest.mark.slow
+def test_a_client_gets_such_a_backlog_too(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE pay (id integer PRIMARY KEY, card text)")  # it has no grants at the time of its row
+    changes = ["INSERT INTO pay VALUES (1, '4111')", "ALTER TABLE pay DROP card; GRANT SELECT ON pay TO partner"]
+    with phantomdb.connect(phantomdb.url(db, "phantomdb")) as remote, remote.session(role="partner") as partner:
+        partner.changes(None, consumer="partner").close()
+        for change in changes:
+            db.sql(change)
+        with partner.changes(None, consumer="partner") as feed:
+            [change] = next(feed).changes
+        assert change.values(change.new) == {"id": 1}
+
+
 def test_a_backlog_keeps_a_dropped_column_that_was_granted(db: phantomdb.Database) -> None:
     rows = backlog(db, "staff", [INSERT, "ALTER TABLE person DROP card"], ["person"])
     assert rows == [((1,), {"id": 1, "name": "Ada", "card": "4111"})]
