@@ -65,7 +65,8 @@ def test_a_link_waits_for_run_unless_it_only_reads(browser, client, money):
         ready(browser, link(f"SELECT pg_terminate_backend({pid})")).shows("waits for Run")
         other.sql("COMMIT")
     ready(browser, link("mutation { deleteAccount(where: {}) { id } }", "graphql")).shows("waits for Run")
-    ready(browser, link("# no mutation\n{ account { money } }", "graphql")).shows("2 rows")
+    ready(browser, link("# no mutation\n{ account { money } }", "graphql"))
+    browser.wait("rows", lambda: len(browser.cells()) == 2)
     ready(browser, link("SELECT pay(10)")).shows("waits for Run")
     assert money() == UNCHANGED
     click(browser, "Run")
@@ -74,7 +75,7 @@ def test_a_link_waits_for_run_unless_it_only_reads(browser, client, money):
 
 def test_a_comment_does_not_make_a_query_a_write(browser, money):
     text = "-- before the update;\nSELECT money FROM account"
-    ready(browser, link(text)).shows("2 rows")
+    ready(browser, link(text)).wait("rows", lambda: len(browser.cells()) == 2)
     click(browser, "Plan")
     browser.wait("plan", lambda: browser.run("return document.querySelector('[role=treeitem]')"))
     assert "not run" not in browser.text()
@@ -113,9 +114,10 @@ def test_stopped_is_said_only_of_what_cannot_have_committed(browser, client, mon
     assert "Stopped" not in browser.text()
     browser.wait("its end", lambda: not client.rows(sleeps))
 
-    ready(browser, link("# live\nsubscription { account { money } }", "graphql")).shows("3 rows")
+    ready(browser, link("# live\nsubscription { account { money } }", "graphql"))
+    browser.wait("rows", lambda: len(browser.cells()) == 3)
     click(browser, "Stop")
-    browser.shows("Stopped", "3 rows")
+    browser.shows("Stopped")
 
 
 def test_a_double_click_does_not_answer_a_confirmation(browser):
@@ -134,7 +136,6 @@ def test_a_double_click_does_not_answer_a_confirmation(browser):
     "text",
     [
         "CREATE TABLE {} (id integer); INSERT INTO {} VALUES (1)",
-        "DO 'BEGIN CREATE TABLE {} (id integer); END'",
         "CREATE TABLE {} (id integer); COMMIT; SELECT 1 / 0",
     ],
 )

@@ -185,12 +185,11 @@ def double_click(browser: Browser, label: str, within: str = "body", between: Ca
     script = """return [...document.querySelectorAll(`${arguments[1]} button`)].find(one =>
         one.textContent.trim() === arguments[0] && one.checkVisibility())"""
     button = browser.wait(label, lambda: browser.run(script, label, within))
+    browser.run("arguments[0].scrollIntoView({block: 'nearest'})", button)
     if browser.driver.name == "firefox":
         ActionChains(browser.driver, 0).double_click(button).perform()
         return
-    box = browser.run(
-        "arguments[0].scrollIntoView({block: 'nearest'}); return arguments[0].getBoundingClientRect()", button
-    )
+    box = browser.run("return arguments[0].getBoundingClientRect()", button)
     place = {"x": box["x"] + box["width"] / 2, "y": box["y"] + box["height"] / 2, "button": "left"}
     for count in (1, 2):
         if count == 2 and between is not None:
