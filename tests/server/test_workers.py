@@ -184,6 +184,21 @@ def test_programs_of_the_machine_reach_the_same_database(server: Served) -> None
         assert attached.sql("SELECT v FROM t WHERE k = 3").fetchall() == [(3,)]
 
 
+@pytest.mark.heavy
+def test_workers_give_users_nothing_but_the_stored_operations(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path / "db") as db:
+        db.sql(NOTES)
+    (operations := tmp_path / "site.graphql").write_text("{ note { id } }")
+    options = "--jwt-keys", key_file(tmp_path), "--graphql-operations", str(operations)
+    with with_workers(tmp_path / "db", 2, *options) as served:
+        for _ in range(4):  # each connection may reach another worker
+            with served.http() as client:
+                client.headers.update(bearer(token()))
+                assert "errors" not in client.post("/graphql", json={"query": "{ note { id } }"}).json()
+                assert "PERSISTED_QUERY_NOT_FOUND" in client.post("/graphql", json={"query": "{ note { owner } }"}).text
+                assert client.get("/collections/note").status_code == 403
+
+
 @pytest.mark.long
 def test_the_limits_of_a_user_hold_for_all_workers_together(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db") as db:
