@@ -10,11 +10,10 @@ import hmac
 import os
 import pwd
 import socket
-from collections.abc import Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.access.roles import ADMINS
 from phantomdb.core.roles import BUILT_IN, OWNER
@@ -27,7 +26,7 @@ if TYPE_CHECKING:
 SECRET_BYTES = 16
 
 
-def is_own_user(client: Sequence[Any], server: Sequence[Any]) -> bool:
+def is_own_user(client: tuple[str, int], server: tuple[str, int]) -> bool:
     """Whether the connection between these two socket addresses was opened by the user of this process."""
     return sockets.socket_owner((client[0], client[1]), (server[0], server[1])) == os.geteuid()
 
