@@ -120,11 +120,11 @@ _DATABASE = {
 }
 
 
-def _require_recent_client(greeting: dict[str, Any]) -> None:
+def _require_recent_client(version: int, fields: set[str]) -> None:
     """Raises InvalidArgument for a client of a release before 0.4.0. Python's of 0.3.0 speaks this version, but may
     repeat a SELECT that has written; only that client sends these three fields without "resends_sql"."""
-    is_of_0_3 = greeting.keys() >= {"resumes", "borrowed", "json_text"} and "resends_sql" not in greeting
-    if greeting["version"] < VERSION or is_of_0_3:
+    is_of_0_3 = fields >= {"resumes", "borrowed", "json_text"} and "resends_sql" not in fields
+    if version < VERSION or is_of_0_3:
         raise InvalidArgument(
             f"this client is too old for PhantomDB {__version__}, which speaks version {VERSION} of the protocol: "
             "upgrade the client to 0.4.0 or later"
@@ -371,7 +371,7 @@ class Calls(SessionCalls):
 
     def call_hello(self, greeting: dict[str, Any]) -> Answer:
         """Logs in, and begins or resumes a session. docs/reference/protocol.md has the fields."""
-        _require_recent_client(greeting)
+        _require_recent_client(greeting["version"], set(greeting))
         if self._session is not None:  # nothing would close the first session
             raise InvalidArgument("this connection already has a session; open another connection")
         name, role, *_ = self.client.log_in(str(greeting.get("key") or ""))

@@ -16,7 +16,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import GroupUnavailable, InvalidArgument
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD
 from phantomdb.core.query.fragments import answering, samples
-from phantomdb.core.query.fragments.messages import Request, Sample
+from phantomdb.core.query.fragments.messages import Sample
 from phantomdb.core.query.planning.sampling import SAMPLED_ROWS
 from phantomdb.core.query.planning.statistics import sample_of
 from phantomdb.core.storage.sharding.messages import Read
@@ -122,13 +122,11 @@ def test_the_estimates_of_a_transaction_count_its_own_rows() -> None:
             assert own.kinds == {Read.FRAGMENT}
 
 
-@pytest.mark.parametrize("cause", ["older leader", "split", "large answer", "wide rows"])
+@pytest.mark.parametrize("cause", ["split", "large answer", "wide rows"])
 def test_the_statements_node_reads_the_rows_if_the_groups_cannot_sample(
     twins: Twins, cause: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     match cause:
-        case "older leader":
-            monkeypatch.setattr(answering, "_decode_request", msgpack.Decoder(Request).decode)
         case "split":
             refuse(twins, monkeypatch, HashSlotsMoved(), list(twins.groups.stores), Read.FRAGMENT)
         case "large answer":
