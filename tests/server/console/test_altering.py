@@ -299,7 +299,7 @@ def test_forms_make_keys_and_references(browser: Browser, client: Client, tmp_pa
     page.fill({"Made of": "A new column"})
     assert not page.run()
     page.open("New reference")
-    page.fill({"To": "shelf", "Its hall is in": "h", "Its place is in": "p", "If its row is deleted": "Set"})
+    page.fill({"To": "shelf", "Its hall is in": "h", "Its place is in": "p", "On delete": "Set"})
     assert not page.run()
     client.sql("DELETE FROM shelf")
     assert client.rows("SELECT id, h, p FROM book") == [[1, None, None]]

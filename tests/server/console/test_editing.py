@@ -19,16 +19,18 @@ from tests.support.server.served import served
 
 pytestmark = [pytest.mark.slow, pytest.mark.variants("firefox")]
 DELETE = "Delete", "Delete it"
-# Holds back the answers to reads, until release() is called.
-HOLD_READS = """const original = fetch, gate = new Promise(resolve => { window.release = resolve })
+# Holds back the answers to reads that have the other client's change, until release() is called.
+HOLD_READS = """const original = window.fetch.bind(window), gate = new Promise(resolve => { window.release = resolve })
     window.held = window.passed = 0
     window.fetch = async (address, options) => {
         const response = await original(address, options)
         if (!/read$/.test(address)) return response
         const text = await response.text()
-        held++
-        await gate
-        setTimeout(() => { passed++ })
+        if (text.includes("theirs")) {
+            window.held++
+            await gate
+            setTimeout(() => { window.passed++ })
+        }
         return {ok: true, status: 200, text: async () => text}
     }"""
 
@@ -49,10 +51,13 @@ def test_an_edit_during_a_live_reload_changes_the_row_that_was_opened(browser, c
     visit(browser, "score?sort=points&order=desc", is_live=True)
     browser.run(HOLD_READS)
     client.sql("INSERT INTO score VALUES (0, 200000, 'old'); UPDATE score SET note = 'theirs' WHERE id = 99999")
-    browser.wait("a reload", lambda: browser.run("return held"))
+    browser.wait("a reload", lambda: browser.run("return window.held"))
     assert open_cell(browser, 1, "note") == "old"
-    browser.run("release()")
-    browser.wait("its answer", lambda: browser.run("return passed"))
+    browser.run("window.release()")
+    browser.wait("its answer", lambda: browser.run("return window.passed"))
+    assert browser.cells()[1][0] == "99999", "Live moves no row from under an opened cell"
+    click(browser, "↻")
+    browser.wait("other rows in these places", lambda: browser.cells()[1][0] == "100000")
     assert "Somebody else has changed it, to theirs" in save(browser, "mine")
     assert client.rows("SELECT id, note FROM score WHERE note <> 'old'") == [[99999, "theirs"]]
     assert not save(browser)

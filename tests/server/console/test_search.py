@@ -88,4 +88,4 @@ def test_a_vector_is_shown_short_and_leads_to_the_nearest_rows(browser: Browser,
 def test_a_table_without_an_index_has_no_search(browser: Browser) -> None:
     ready(browser, "/#/data/main/public/airline?search=name&words=delta")
     browser.wait("refusal", lambda: "no index to search name" in browser.text())
-    assert not browser.run("return document.querySelector('.search')")
+    assert not browser.run("return document.querySelector('.search').checkVisibility()")

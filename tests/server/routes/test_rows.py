@@ -107,7 +107,7 @@ def test_what_a_text_cannot_say_of_a_document_is_kept(client):
     (row,) = rows.update(rows.read()["rows"][0], "n", "1", "2")["now"]["rows"]
     assert client.rows("SELECT day, at FROM mixed") == before
     rows.send("replace", key=row["key"], version=row["version"], document=row["document"].replace('"n":2', '"n":3'))
-    assert client.rows("SELECT pg_typeof(day)::text, n FROM mixed") == [["date", 3]]
+    assert client.rows("SELECT day, at, pg_typeof(day)::text, n FROM mixed") == [[*before[0], "date", 3]]
 
 
 def test_a_key_that_is_no_longer_the_key_names_no_row(client):

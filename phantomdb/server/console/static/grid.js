@@ -131,7 +131,7 @@ export class Grid {
     #row(row, number) {
         const label = this.first + number
         return element("tr", {"aria-rowindex": number + 2}, element("th", {scope: "row", class: "number", tabindex: -1},
-            this.open ? button(label, () => this.open(this.rows[number]), {tabindex: -1, title: "The whole row",
+            this.open ? button(label, () => this.#open(number), {tabindex: -1, title: "The whole row",
                 "aria-label": `Row ${label}: show all of it`}) : label), this.columns.map((column, at) => {
             const value = row[at]
             const address = value != null && column.target?.(value)
@@ -192,7 +192,7 @@ export class Grid {
             this.#fill()
         } else if (event.key === "Enter" || event.key === "F2") {
             event.preventDefault()
-            if (at === 0) this.open?.(this.rows[number])
+            if (at === 0) this.#open(number)
             else if (event.key === "Enter" && cell.querySelector("a") && jumps) cell.querySelector("a").click()
             else this.#edit(cell)
         } else if (event.key === "c" && jumps && !getSelection().toString() && at > 0) {
@@ -206,6 +206,11 @@ export class Grid {
     #close() {
         this.opened?.remove()
         this.opened = null
+    }
+
+    #open(number) {
+        this.#close()
+        this.open?.(this.rows[number])
     }
 
     /** The edit is for the row that was opened, whatever stands at its place when it is saved. */

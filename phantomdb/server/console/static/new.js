@@ -55,7 +55,8 @@ function fromFile(catalog, database) {
     const input = element("input", {type: "file", class: "unseen", onchange: () => take(input.files[0])})
     const table = element("input", {required: true, spellcheck: "false", list: "existing", onchange: look})
     const mode = select(MODES, look), encoding = select(ENCODINGS, look)
-    const problem = element("p", {class: "problem", role: "alert"}), notes = element("p", {role: "status"})
+    const problem = element("p", {class: "problem", role: "alert"})
+    const notes = element("p", {class: "notes", role: "status"})
     const choices = element("div", {class: "bar", role: "group", "aria-label": "Read it otherwise"})
     const keys = element("div", {class: "key", role: "group", "aria-label": "Key"})
     const load = element("button", {class: "main", disabled: true}, "Load"), sample = element("div", {class: "trial"})
@@ -116,7 +117,7 @@ function fromFile(catalog, database) {
         notes.textContent = "Reading …"
         try {
             const report = await send([["dry_run", true]], trial.signal), [names = [], ...rows] = report.shown
-            notes.textContent = ["The first rows:", ...report.notes].join(" ")
+            notes.textContent = report.notes.join("\n")
             offer(notes.textContent)
             offerKey(report.created ? names : [], report.primary_key)
             const grid = new Grid("First rows", {showsTypes: true})

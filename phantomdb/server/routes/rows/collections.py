@@ -10,7 +10,7 @@ import json
 from collections.abc import Iterable, Iterator
 from contextlib import closing
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from bson import Int64, json_util
 
@@ -36,6 +36,8 @@ from phantomdb.server.routes.rows.tables import Page
 from phantomdb.server.routes.streams import Pieces
 
 if TYPE_CHECKING:
+    from pymongo.results import UpdateResult
+
     from phantomdb.core.query.sessions.session import Session
 
 _INT32 = range(-(1 << 31), 1 << 31)
@@ -56,7 +58,7 @@ def _text(value: object) -> str:
     return json.dumps(_extended(value), ensure_ascii=False, separators=(",", ":"))
 
 
-def _value(text: str) -> Any:
+def _value(text: str) -> object:
     """Raises Invalid."""
     try:
         return json_util.loads(text, json_options=documents.OPTIONS)
@@ -66,7 +68,7 @@ def _value(text: str) -> Any:
         raise Invalid(f"not Extended JSON: {error}") from None
 
 
-def _merged(old: object, new: object) -> Any:
+def _merged(old: object, new: object) -> object:
     """`new`, with the stored value for each part whose text is unchanged."""
     if _text(old) == _text(new):
         return old
@@ -82,9 +84,7 @@ class CollectionRows:
 
     def __init__(self, session: Session, table: Table) -> None:
         self._session, self._table = session, table
-
-    def _call(self, method: str, **arguments: object) -> Any:
-        return documents.call_method(self._session, self._table.name, method, arguments)
+        self._call = partial(documents.call_method, session, table.name)
 
     def _grid(self, found: Iterable[Document], page: Page) -> Grid:
         """The known fields come first, and then the others in the order in which they appear."""
@@ -121,7 +121,8 @@ class CollectionRows:
         return {"filter": self._filter(read), "sort": sort if "_id" in sort else sort | {"_id": 1}}
 
     def read(self, read: Read, page: Page) -> Grid:
-        with closing(self._call("find", **self._search(read), skip=read.offset, limit=read.limit + 1)) as cursor:
+        search = self._search(read) | {"skip": read.offset, "limit": read.limit + 1}
+        with closing(self._call("find", search)) as cursor:
             batches = iter(partial(documents.fetch, cursor, 1), [])
             return self._grid((batch[0] for batch in batches), page)
 
@@ -136,22 +137,23 @@ class CollectionRows:
             {"$sort": {"count": -1, "_id": 1}},
             {"$limit": asked.limit},
         ]
-        groups = documents.fetch(self._call("aggregate", pipeline=pipeline), asked.limit)
+        groups = documents.fetch(self._call("aggregate", {"pipeline": pipeline}), asked.limit)
         return [(_text(group["_id"]), group["count"]) for group in groups]
 
     # ---------------------------------------------------------------- one document
 
     @staticmethod
-    def _is_document(key: str) -> Document:
+    def _filter_of(key: str) -> Document:
         if list(values := values_in(key)) != ["_id"]:
             raise Invalid("this is not the key of a document; read the rows again")
-        return {"_id": {"$eq": values["_id"]}}
+        return {"filter": {"_id": {"$eq": values["_id"]}}}
 
-    def _stored(self, key: str) -> Any:
-        return self._call("find_one", filter=self._is_document(key))
+    def _stored(self, key: str) -> Document:
+        """Empty if there is none."""
+        return self._call("find_one", self._filter_of(key)) or {}
 
-    def _only(self, found: Document | None) -> Grid:
-        return self._grid([] if found is None else [found], lambda rows: (list(rows), False))
+    def _only(self, found: Document) -> Grid:
+        return self._grid([found] if found else [], lambda rows: (list(rows), False))
 
     def row(self, key: str) -> Grid:
         return self._only(self._stored(key))
@@ -163,22 +165,22 @@ class CollectionRows:
         """Returns the new document, or none if the call has left it out. $setField takes any name, also with dots."""
         value = "$$REMOVE" if cell is None else {"$literal": _merged(self._stored(key).get(name), _value(cell))}
         update = [{"$replaceWith": {"$setField": {"field": {"$literal": name}, "input": "$$ROOT", "value": value}}}]
-        return self._after(key, self._call("update_one", filter=self._is_document(key), update=update))
+        return self._after(key, self._call("update_one", self._filter_of(key) | {"update": update}))
 
     def replace(self, key: str, text: str) -> Grid:
         new = _merged(self._stored(key), self._document(text))
-        return self._after(key, self._call("replace_one", filter=self._is_document(key), replacement=new))
+        return self._after(key, self._call("replace_one", self._filter_of(key) | {"replacement": new}))
 
-    def _after(self, key: str, result: Any) -> Grid:
-        return self._only(self._stored(key) if result.matched_count else None)
+    def _after(self, key: str, result: UpdateResult) -> Grid:
+        return self._only(self._stored(key) if result.matched_count else {})
 
     def delete(self, key: str) -> bool:
-        return bool(self._call("delete_one", filter=self._is_document(key)).deleted_count)
+        return bool(self._call("delete_one", self._filter_of(key)).deleted_count)
 
     def insert(self, insert: Insert) -> bool:
         if insert.cells:
             raise Invalid(f"{self._table.name} is a collection, which takes `document`")
-        self._call("insert_one", document=self._document(insert.document))
+        self._call("insert_one", {"document": self._document(insert.document)})
         return True
 
     @staticmethod

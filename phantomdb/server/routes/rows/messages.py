@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from hashlib import blake2b
-from typing import Annotated, Any
+from typing import Annotated
 
 import msgspec
 
@@ -130,7 +130,7 @@ def key_of(values: Mapping[str, object]) -> str:
     return document.encode(values).hex()
 
 
-def values_in(key: str) -> dict[str, Any]:
+def values_in(key: str) -> dict[str, object]:
     """The inverse of key_of(). Raises Invalid."""
     try:
         values = document.decode(bytes.fromhex(key))

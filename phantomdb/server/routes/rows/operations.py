@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from starlette.responses import Response
 
@@ -68,7 +68,7 @@ def _reading(session: Session, source: Source) -> Iterator[Rows]:
     session.commit()
 
 
-async def _answer(call: Call[Any], work: Callable[[Session], object]) -> Response:
+async def _answer(call: Call[B], work: Callable[[Session], object]) -> Response:
     return Response(await call.service.run(call.request, lambda session: encode(work(session))), media_type=JSON)
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from phantomdb.core.catalog.objects import Column, Table, View
 from phantomdb.core.catalog.system.written import index_part
@@ -91,7 +91,7 @@ class TableRows:
         self._listed = ", ".join(quote_ident(column.name) for column in self._columns)
 
     def _read_only(self, column: Column) -> str:
-        if isinstance(self._relation, View):
+        if isinstance(self._relation, View) or self._relation.materialized is not None:
             return "This is a view. Change the rows of its tables."
         if not self._has_key:
             return "This table has no key by which to name a row. Add one under Structure."
@@ -112,8 +112,8 @@ class TableRows:
                 yield GridRow(key, version_of([names, cells[: len(names)]]), cells)
 
         columns = [
-            GridColumn(column.name, str(type_), column in self._key, column.is_nullable, self._read_only(column))
-            for column, type_ in zip(self._columns, rows.types, strict=False)
+            GridColumn(column.name, str(column.type), column in self._key, column.is_nullable, self._read_only(column))
+            for column in self._columns
         ]
         return Grid(columns, *page(converted()))
 
@@ -214,11 +214,11 @@ class TableRows:
     # ---------------------------------------------------------------- one row
 
     def _is_row(self, key: str) -> str:
-        values = values_in(key)
         names = [column.name for column in self._key]
-        if not names or list(values) != names or not all(isinstance(cell, str) for cell in values.values()):
+        cells = {name: cell for name, cell in values_in(key).items() if isinstance(cell, str)}
+        if not names or list(cells) != names:
             raise Invalid(f"{self._relation.name} has no such key now; read its rows again")
-        return _equal(values.items())
+        return _equal(cells.items())
 
     def _all(self, text: str) -> Grid:
         return self._run(text, lambda rows: self._grid(rows, lambda some: (list(some), False)))
@@ -249,9 +249,10 @@ class TableRows:
         return self._changes(f"DELETE FROM {self._name} WHERE {self._is_row(key)}")
 
     def insert(self, insert: Insert) -> bool:
+        if insert.document != "{}":
+            raise Invalid(f"{self._relation.name} is not a collection, and takes `cells`")
         names, cells = ", ".join(map(quote_ident, insert.cells)), ", ".join(map(_literal, insert.cells.values()))
         return self._changes(f"INSERT INTO {self._name} {f'({names}) VALUES ({cells})' if names else 'DEFAULT VALUES'}")
 
     def _changes(self, text: str) -> bool:
-        result: Any = self._run(text, lambda rows: rows)
-        return bool(result.row_count)
+        return self._run(text, lambda result: getattr(result, "row_count", 0) > 0)
