@@ -63,12 +63,11 @@ class Archive:
         for series, files in unlisted.items():
             label = self._label(reversed(files))
             found = Owner(UNNAMED, series) if label is None else Owner(label.history, label.database)
+            if label is not None:  # its claim is lost, and with it whether the database had keys
+                found = replace(found, api_keys=NO_API_KEYS)
             known = self.histories.get(found.history, found)
             database = known.database or found.database
-            api_keys = known.api_keys or (NO_API_KEYS if label is not None and label.has_api_keys else None)
-            self.histories[found.history] = replace(
-                known, database=database, series=(*known.series, series), api_keys=api_keys
-            )
+            self.histories[found.history] = replace(known, database=database, series=(*known.series, series))
 
     def _label(self, files: Iterator[File]) -> Label | None:
         for file in files:

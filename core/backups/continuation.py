@@ -53,7 +53,7 @@ def admit(store: LocalStore, archive: Archive) -> Admission:
         raise _refusal(archive, branch(store, history), "has commits that this database lacks, so it is an older copy")
     present = {file.series for file in (*contents.files, *contents.unfinished.values())}
     reached = archive.newest_timestamp(history.id) if history.id in archive.histories else 0
-    own = Owner(history.id, history.database, tuple(sorted(present)), reached, store.api_keys() or own.api_keys)
+    own = Owner(history.id, history.database, tuple(sorted(present)), reached, store.api_keys())
     return Admission(history, [*(archive.histories[name] for name in archive.owners[:-1]), own])
 
 

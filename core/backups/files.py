@@ -40,7 +40,6 @@ class Label(msgspec.Struct):
     history: str
     predecessor: str | None  # the name of the file that this one follows
     options: StoredOptions
-    has_api_keys: bool = False  # so that a restore stays closed even if the claim, which has them, is lost
 
 
 class Part(NamedTuple):

@@ -194,9 +194,7 @@ class Writer:
 
     def _label(self, predecessor: File | None) -> Label:
         follows = None if predecessor is None else predecessor.name
-        return Label(
-            self.history.database, self.history.id, follows, self._store.stored, self._owners[-1].api_keys is not None
-        )
+        return Label(self.history.database, self.history.id, follows, self._store.stored)
 
     def _write(self, file: File, label: Label, content: object) -> File:
         file, data = encoded(file, label, content)

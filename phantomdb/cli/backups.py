@@ -20,6 +20,7 @@ from phantomdb.core.backups.places import Patient, Place, place_at
 from phantomdb.core.backups.restore import restore as restore_archive
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.storage.history import history_of
+from phantomdb.server import keys
 
 
 def is_archive(where: str) -> bool:
@@ -127,3 +128,8 @@ def restore(where: str, target: str, as_of: datetime | None, history: str | None
         markup=False,
         soft_wrap=True,
     )
+    if (file := Path(target, keys.FILE_NAME)).exists() and not keys.read(file):
+        fail(
+            "the backups have no API key left, or have lost the claim that has the keys, so a server admits nobody: "
+            f"add a key, or delete {file} if the database had none"
+        )

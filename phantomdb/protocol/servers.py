@@ -146,7 +146,12 @@ def target_of_url(text: str, *, key: str = "", database: str | None = None) -> T
             f"{without_key(text)} is for browsers and HTTP. Programs and the shell take the folder "
             f"of the server, or phantomdb://{parts.hostname}:8643 if it has --node-port 8643"
         )
-    if parts.scheme != "phantomdb" or not hosts or ":" in user:
+    if parts.scheme == "phantomdb" and ":" in user:
+        raise InvalidArgument(
+            "connect() takes no user and password, but a key: phantomdb://KEY@host:port; "
+            "`phantomdb keys add DIR NAME --role ROLE` makes one for a role"
+        )
+    if parts.scheme != "phantomdb" or not hosts:
         raise InvalidArgument(
             f"{without_key(text)} is not a server's address: phantomdb://[KEY@]host[:port][/name]; "
             "a folder is given as it is, without ://"

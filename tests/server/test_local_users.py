@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
+from base64 import b64encode
 from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 from urllib.parse import urlsplit
@@ -19,7 +20,7 @@ from phantomdb.server.admission import local
 from phantomdb.server.node.gate import SECRET_FILE, secret_of
 from tests.support.cluster.servers import Server
 from tests.support.postgresql.wire import served, user_of
-from tests.support.server.protocols import CLIENTS, Http, Postgres, code_of
+from tests.support.server.protocols import CLIENTS, Flight, Http, Mongo, Postgres, code_of
 from tests.support.server.served import serving, web_server
 from tests.support.waiting import PATIENCE_S, until
 
@@ -99,6 +100,22 @@ def test_http_refuses_other_credentials_too(serve):
         f"{serve(has_keys=False).url}/sql", json={"sql": "SELECT 1"}, auth=("app", "secret"), verify=False
     )
     assert answer.status_code == 401 and "has no keys" in answer.text
+
+
+@pytest.mark.slow
+def test_a_user_name_with_an_empty_password_does_not_pass_for_the_admin(serve):
+    server = serve(has_keys=False)
+    flight, mongo = server.client(Flight), server.client(Mongo)
+    for credentials in (f"Basic {b64encode(b'app:').decode()}", "Basic ?", "Bearer "):
+        flight.headers["authorization"] = credentials
+        assert code_of(flight.read) == "unauthorized"
+    assert code_of(lambda: mongo.command(saslStart=1, mechanism="PLAIN", payload=b"\0app\0")) == "unauthorized"
+
+
+def test_connect_says_that_it_takes_no_password():
+    with pytest.raises(phantomdb.errors.InvalidArgument, match="no user and password") as refusal:
+        phantomdb.connect("phantomdb://app:secret@127.0.0.1:1")
+    assert "secret" not in str(refusal.value)
 
 
 def test_another_user_logs_in_by_the_password_of_a_role(owner_is):

@@ -272,6 +272,8 @@ class DocumentConnection:
         if command.take("mechanism") != "PLAIN":
             raise AuthenticationFailed("use authMechanism=PLAIN with a key as password")
         key = bytes(command.take("payload", b"")).rpartition(b"\0")[2].decode()
+        if not key:
+            raise AuthenticationFailed("the password is empty: it must be a key")
         try:
             self._enter(key)
         except PhantomError as error:

@@ -98,7 +98,7 @@ class Client:
             return LOCAL
         if self.origin.password is not None:
             if not hmac.compare_digest((key or "").encode(errors="replace"), self.origin.password.encode()):
-                raise Unauthorized("the password is wrong; phantomdb.url() gives the present one")
+                raise Unauthorized("the password is wrong: this port is only for the admin, by phantomdb.url()")
             self.origin = self.origin._replace(is_trusted=True)
             return LOCAL
         return self._admission.keys.local_or_by_key(key or "", is_own_user=self.origin.is_own_user)

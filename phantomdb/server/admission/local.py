@@ -65,7 +65,8 @@ def require_admins_name(user: str, catalogs: CatalogCache) -> None:
         return
     if user in BUILT_IN or catalog.role(user) is not None:
         raise Unauthorized(
-            f'role "{user}" needs a password, at the node port: ALTER ROLE ... LOGIN PASSWORD sets one; {advice}'
+            f'role "{user}" needs a password (ALTER ROLE ... LOGIN PASSWORD), and the port of `phantomdb serve '
+            f"--node-port` rather than that of phantomdb.url(); {advice}"
         )
     if user in ("postgres", "local", _own_name()):  # the defaults of tools and of url()
         is_refused = catalogs.has_dropped_user(user)

@@ -30,14 +30,15 @@ _CONNECTION = ";connection="
 
 
 def key_of(headers: Mapping[str, str]) -> str:
-    """A bearer token, or the password of a login."""
+    """A bearer token, or the password of a login. Credentials without either give a text that is no key, so that they
+    are refused and do not pass for none."""
     scheme, _, value = headers.get("authorization", "").partition(_TRANSACTION)[0].partition(" ")
     if scheme.lower() != "basic":
-        return "" if value.strip() == _NO_KEY else value.strip()
+        return "" if value.strip() == _NO_KEY else value.strip() or scheme
     try:
-        return base64.b64decode(f"{value}==").decode().partition(":")[2]  # Go leaves the padding out
+        return base64.b64decode(f"{value}==").decode().partition(":")[2] or scheme  # Go leaves the padding out
     except ValueError:
-        return ""
+        return scheme
 
 
 class Token(Struct, frozen=True):

@@ -32,7 +32,7 @@ def mode(path: Path) -> int:
 
 
 def file_modes(folder: Path) -> set[int]:
-    return {mode(path) for path in folder.iterdir() if path.name != "LOCK"}  # that has the number of a process
+    return {mode(path) for path in folder.iterdir()}
 
 
 def fill(db):
@@ -85,7 +85,7 @@ def test_what_root_writes_for_another_user_stays_readable_for_that_user(tmp_path
     with phantomdb.open(tmp_path / "db") as db:
         fill(db)
         back_up(db, Folder(str(tmp_path / "archive")))
-    assert file_modes(tmp_path / "db") == {0o644}
+    assert {mode(path) for path in (tmp_path / "db").iterdir() if path.name != "LOCK"} == {0o644}
     assert {path.stat().st_uid for path in (tmp_path / "archive").iterdir()} == {NOBODY}
 
 

@@ -28,6 +28,7 @@ def command(*words):
     result = CliRunner().invoke(app, list(map(str, words)))
     if result.exception:
         raise result.exception
+    return " ".join(result.output.split())
 
 
 def admitted(folder: Path, **options) -> list[str] | None:
@@ -122,11 +123,12 @@ def test_an_earlier_point_in_time_gets_the_newest_keys(db, place, tmp_path):
 
 
 def test_without_the_claim_a_restore_admits_nobody(db, place, tmp_path):
-    keys.add(tmp_path / "db", "web", Role.READER)
     back_up(db, place)
+    keys.add(tmp_path / "db", "web", Role.READER)
+    back_up(db, place)  # which writes nothing but the claim
     for claim in Path(place.name).glob("*-claim-*"):
         claim.unlink()
-    restore(place, tmp_path / "new")
+    assert "admits nobody" in command("restore", place.name, tmp_path / "new")
     assert admitted(tmp_path / "new") == []
 
 

@@ -294,7 +294,10 @@ class Mongo(_OnSocket):
 
     def log_in(self) -> None:
         self.command(hello=1)
-        self.command(saslStart=1, mechanism="PLAIN", payload=b"\0user\0" + self._key.encode())
+        if self._key:
+            self.command(saslStart=1, mechanism="PLAIN", payload=b"\0user\0" + self._key.encode())
+        else:
+            self.command(ping=1)
 
     def read(self) -> None:
         self.command(find="item")
@@ -378,7 +381,7 @@ class Flight(Client):
 
         super().__init__(server, key)
         self.connection, self.transaction = flight.connect(server.flight), b""
-        self.headers = {"authorization": f"Bearer {key}"}
+        self.headers = {"authorization": f"Bearer {key}"} if key else {}
 
     @contextmanager
     def call(self) -> Iterator[Any]:

@@ -332,7 +332,7 @@ cdef object folder_lock(const void *owner, object path):
     directory, name = os.path.split(path)
     folder = os.open(directory or ".", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
-        lock.descriptor = os.open(name, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644, dir_fd=folder)
+        lock.descriptor = os.open(name, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600, dir_fd=folder)
         take(lock.descriptor, fcntl.LOCK_EX, directory)
         contents = os.pread(lock.descriptor, 64, 0)
         if contents.strip(b"0123456789\n\0"):                # zeros: the machine lost power
