@@ -1,7 +1,7 @@
 """An edit in the console changes what the user has changed, in the row that the user has opened, once."""
 
 import pytest
-from bson import Int64
+from bson import Int64, encode
 
 from tests.support.server.console import SETUP, click, double_click
 from tests.support.server.grid import (
@@ -45,6 +45,7 @@ def collection(client, name):
     return client.service.database.collection(name)
 
 
+@pytest.mark.heavy
 def test_an_edit_during_a_live_reload_changes_the_row_that_was_opened(browser, client):
     client.sql("""CREATE TABLE score (id integer PRIMARY KEY, points integer, note text);
                   INSERT INTO score SELECT g, g, 'old' FROM generate_series(1, 100000) g""")
@@ -119,7 +120,7 @@ def test_longs_stay_longs_when_another_field_changes(browser, client):
     write_document(browser, '"a"', '"b"')
     assert not confirm(browser, "Replace")
     wanted = stored | {"name": "b", "in": {"n": Int64(6), "list": [0, Int64(7), 1.0], "x": 2}}
-    assert repr(collection(client, "longs").find_one()) == repr(wanted)
+    assert encode(collection(client, "longs").find_one()) == encode(wanted)
 
 
 def test_a_document_with_numbers_as_keys_is_replaced_found_and_deleted(browser, client):
@@ -192,9 +193,10 @@ def test_a_conflict_in_a_document_shows_both_versions(browser, client):
     note.replace_one({}, {"text": "theirs"})
     open_row(browser, 0)
     assert 'Now it is\n{\n  "_id": 1,\n  "text": "theirs"\n}' in confirm(browser, "Replace")
+    write_document(browser, '"mine"', '"again"')
     assert not confirm(browser, "Replace")
-    assert note.find_one()["text"] == "mine"
-    browser.wait("the count", lambda: browser.run("return document.querySelector('[title=note] .count')"))
+    assert note.find_one()["text"] == "again"
+    browser.wait("the new document", lambda: "again" in browser.cells()[0])
     open_cell(browser, 0, "text")
     note.delete_one({})
     assert "Somebody else has removed it" in save(browser, "1")
