@@ -409,7 +409,7 @@ def _origin(connection: socket.socket, address: tuple[str, int] | str) -> Origin
         ask_whether_alive(connection)
         if gate.is_remote(connection):
             return Origin(address[0], is_remote=True)
-        return Origin(address[0], is_own_user=is_own_user(address, connection.getsockname()))
+        return Origin(address[0], is_own_user=is_own_user(connection.getpeername(), connection.getsockname()))
     if peer_user(connection) != _user():
         raise PermissionError
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SENT_BYTES)
