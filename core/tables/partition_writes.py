@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables.row_triggers import BlockTrigger, Routines
+from phantomdb.core.tables.violations import outside_partition
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import Operation
@@ -75,10 +76,12 @@ class RoutingTrigger(BlockTrigger):
         if row is None or all(row[at] == given[at] for at in router.inputs):
             return row
         try:
-            is_moved = router.partition_of(row) != router.partition_of(given)
+            before, after = router.partition_of(given), router.partition_of(row)
         except QueryError:  # of a key that the trigger has mended, or that the checks will refuse
             return row
-        if is_moved:
+        if before != after:
+            if before is not None and before == self.trigger.partition:  # not inherited: PostgreSQL tests the bounds
+                raise outside_partition(self.table, router.name_of(before), row)
             raise FeatureNotSupported(
                 "moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported",
                 detail=f'The trigger "{self.trigger.name}" has chosen another partition. Give the key in the INSERT.',

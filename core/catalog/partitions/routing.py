@@ -38,6 +38,9 @@ class Router:
             number = self._levels[number].partition_of(row)
         return number
 
+    def name_of(self, partition: int) -> str:
+        return self._catalog.view(partition).name
+
     def beside(self, *partitions: int) -> frozenset[int]:
         """The partitions that share no row with these, which partition_of() has given."""
         return self.partitions.difference(*[tree.ancestors(self._catalog, number) for number in partitions])

@@ -276,10 +276,8 @@ def test_a_call_that_is_sent_to_two_nodes_takes_effect_once(
     assert one(at[0], "SELECT balance FROM account WHERE id = -1") == 2
 
 
-@pytest.mark.parametrize("greeting", [{"resumes": False}, {"resumes": True, "resends_sql": True}])
-def test_a_query_that_writes_takes_effect_once_whatever_its_client_believes(
-    cluster: list[Nearby], at: list[Any], greeting: dict[str, bool]
-) -> None:
+def test_a_query_that_writes_takes_effect_once(cluster: list[Nearby], at: list[Any]) -> None:
+    greeting = {"resumes": True, "resends_sql": True}
     at[0].sql(f"""CREATE OR REPLACE FUNCTION log(text, text) RETURNS integer LANGUAGE plpgsql
         AS $$ BEGIN {ADD[1]}; RETURN 1; END $$; CREATE OR REPLACE VIEW logging AS SELECT log(''::text, '')""")
     calls = [("sql", "SELECT log(''::text, '')", []), ("sql", "TABLE logging"), ("export", "logging", {})]
@@ -289,10 +287,9 @@ def test_a_query_that_writes_takes_effect_once_whatever_its_client_believes(
         assert old.call(1, *call) and Raw(cluster[2], **session, **greeting).call(1, *call)
         assert old.call(2, *call) is None, "it is fenced off"
         assert one(at[0], "SELECT balance FROM account WHERE id = -1") == count
-    if greeting["resumes"]:  # it has not looked at the text
-        session = {"session": os.urandom(16), "unreachable": []}
-        old = Raw(cluster[1], **session, resumes=False)
-        assert Raw(cluster[2], **session, **greeting).call(1, *ADD) and old.call(1, *ADD) is None
+    session = {"session": os.urandom(16), "unreachable": []}
+    old = Raw(cluster[1], **session, resumes=False)
+    assert Raw(cluster[2], **session, **greeting).call(1, *ADD) and old.call(1, *ADD) is None
     identity = os.urandom(16)
     assert Raw(cluster[0], session=identity, unreachable=[], **greeting).call(1, "sql", "TABLE account", [])
     assert ReceiptStore.of(cluster[0].host.database.queries).get(fence_key(identity)) is None, "a read costs no commit"

@@ -198,6 +198,9 @@ def test_a_trigger_that_chooses_another_partition_is_refused(session, body):
     with pytest.raises(phantomdb.PhantomError, match="moving row to another partition"):
         session.collection("p").insert_one({"k": 8})
     assert session.sql("SELECT count(*), max(k) FROM p").fetchall() == [(5, 9)]
+    session.sql("DROP TRIGGER later ON p")
+    session.sql("CREATE TRIGGER own BEFORE INSERT ON low FOR EACH ROW EXECUTE FUNCTION later()")
+    assert state_of(session, "INSERT INTO p VALUES (5)") == "23514"
 
 
 @pytest.mark.parametrize(
