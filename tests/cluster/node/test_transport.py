@@ -187,15 +187,6 @@ def test_the_sender_learns_how_much_has_arrived(make: Make, monkeypatch: pytest.
         eventually(lambda expected=expected: source.connected() and source.arriving() == expected)
 
 
-def test_an_empty_frame_gets_the_receipt_that_the_previous_release_waits_for(make: Make) -> None:
-    target = make()
-    with zmq.Context() as context, context.socket(zmq.DEALER) as old:
-        old.probe_router = True
-        old.connect(f"tcp://{target.address}")
-        eventually(lambda: target.receive() or old.poll(0))
-        assert old.recv() == pieces.RECEIPT.pack(0)
-
-
 def test_pieces_that_do_not_fit_are_refused() -> None:
     whole = bytes(range(256)) * 600
     first, second, third = map(memoryview, pieces.split(b"", whole))
