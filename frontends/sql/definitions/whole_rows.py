@@ -34,7 +34,7 @@ def with_whole_rows_followed(
     ddl: DdlContext, number: int, change_columns: Callable[[Catalog], Change], before: Catalog
 ) -> Change:
     """Adds, drops, renames or converts a column of a table. A definition that no longer binds stays as it is, with a
-    warning, since earlier releases allowed the change."""
+    warning, since PostgreSQL allows the change."""
     change = with_conditions_followed(ddl, number, change_columns, before)
     after, names = change.catalog, ddl.names_in(before)
     for user in {item.id: item for item in (before.table(number), *before.users(number))}.values():

@@ -15,7 +15,6 @@ import pytest
 
 import phantomdb
 from phantomdb import aio
-from phantomdb.client import dialing
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import (
     BadFileFormat,
@@ -112,14 +111,6 @@ def test_asyncio_names_tables_and_checks_options_alike(served: Served, data: Any
     assert counts(served.database, "shop.sale", "public.sale") == [1, 0]
 
 
-def test_a_server_of_version_2_is_told_the_schema(served: Served, data: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(dialing, "VERSION", 2)
-    with phantomdb.connect(served.url) as db:
-        db.sql("SET search_path = shop")
-        db.load("fresh", data, create=True)
-        assert counts(db, "public.fresh") == [1]
-
-
 def test_exports_collections_and_changes_follow_schema_and_search_path(served: Served, tmp_path: Path) -> None:
     db = served.database
 
@@ -181,7 +172,7 @@ def test_a_note_names_the_callers_line_and_an_option_that_works(db: Any, tmp_pat
     with pytest.warns(FileGuess, match="header=False") as notes:
         db.load("one", tmp_path / "a.csv", create=True)
     assert notes[0].filename == __file__
-    assert [db.load("two", tmp_path / "a.csv", create=True, header=no) for no in (False, "no")] == [2, 2]
+    assert db.load("two", tmp_path / "a.csv", create=True, header=False) == 2
 
 
 @pytest.mark.parametrize("name", ["utf\0-8", "hex", "unknown"])

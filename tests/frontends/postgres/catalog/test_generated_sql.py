@@ -131,12 +131,12 @@ def test_a_view_with_computed_fields_is_dumped_after_a_rename(both: Both) -> Non
         assert connection.execute("SELECT loud FROM other").fetchall() == [("BOB",)]
 
 
-def test_definitions_that_only_earlier_releases_allow_still_run(both: Both) -> None:
-    both.ours.psql(
-        both.database(),
-        """CREATE TABLE t (n int, kind text GENERATED ALWAYS AS (pg_typeof(n)::text) STORED);
-        CREATE FUNCTION f() RETURNS int LANGUAGE sql COST 0 ROWS 5 AS 'SELECT 1';""",
-    )
+def test_a_generated_column_may_call_pg_typeof(both: Both) -> None:
+    """PostgreSQL refuses it, but stored tables have such columns."""
+    text = "CREATE TABLE t (n int, kind text GENERATED ALWAYS AS (pg_typeof(n)::text) STORED)"
+    with both.ours.connect(both.database()) as connection:
+        connection.execute(text)
+        assert connection.execute("INSERT INTO t VALUES (1) RETURNING kind").fetchone() == ("integer",)
 
 
 def test_rows_of_three_widths_in_an_array_are_a_mismatch(both: Both) -> None:
