@@ -140,7 +140,8 @@ def test_large_values_are_not_restored_before_finalize(tmp_path: Path, monkeypat
     with phantomdb.open(tmp_path / "db") as db:
         db.sql("CREATE TABLE file AS SELECT repeat('x', 9000) AS body")
     assert command("backup", tmp_path / "db", tmp_path / "backup").exit_code == 0
-    monkeypatch.setattr(members, "FORMAT", members.FORMAT_OF_DEFINITIONS)
+    for name in ("FORMAT", "OLDEST_PEER_FORMAT"):  # a cluster that has kept an earlier format
+        monkeypatch.setattr(members, name, members.FORMAT_OF_DEFINITIONS)
     with closing(Cluster(tmp_path / "new")) as new:
         result = command("restore", tmp_path / "backup", f"phantomdb://{new.begin(3).any.address}")
     assert "cluster finalize" in str(result.exception)
