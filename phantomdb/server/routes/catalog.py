@@ -112,7 +112,13 @@ class CatalogDatabase(msgspec.Struct):
     relations: list[Relation]
 
 
-class CatalogAnswer(msgspec.Struct):
+class CatalogVersion(msgspec.Struct):
+    """`version`: a text that changes with every definition."""
+
+    version: str
+
+
+class CatalogAnswer(CatalogVersion):
     databases: list[CatalogDatabase]
 
 
@@ -122,11 +128,16 @@ async def get(call: Call[None]) -> Response:
     return Response(text, media_type=JSON)
 
 
+async def get_version(call: Call[None]) -> Response:
+    version = await call.service.run(call.request, lambda session: str(session.catalog.version))
+    return Response(encode(CatalogVersion(version)), media_type=JSON)
+
+
 def described(session: Session, *, only_own: bool = False) -> CatalogAnswer:
     """All databases, or only that of the session."""
     catalog = session.catalog
     databases = [one for one in catalog.databases() if not only_own or one.name == session.name]
-    return CatalogAnswer([_database(session, catalog, database) for database in databases])
+    return CatalogAnswer(str(catalog.version), [_database(session, catalog, database) for database in databases])
 
 
 def _database(session: Session, catalog: Catalog, database: Database) -> CatalogDatabase:
@@ -259,4 +270,5 @@ OPERATIONS = (
     HttpOperation(
         "GET", "/catalog", get, "Tables, collections and views, with columns, keys and indexes", answer=CatalogAnswer
     ),
+    HttpOperation("GET", "/catalog/version", get_version, "Whether a definition has changed", answer=CatalogVersion),
 )

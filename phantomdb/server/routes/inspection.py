@@ -39,23 +39,25 @@ def _inspect(session: Session, text: Text) -> Inspection:
     from phantomdb.frontends.sql.syntax.parse import split
 
     statements = split(text.sql)
+    if text.cursor is not None:
+        statements = _at_cursor(statements, text.sql, text.cursor)
     if not statements:
         return Inspection()
-    if text.cursor is not None:
-        statements = [_at_cursor(statements, text.sql, text.cursor)]
     first, last = statements[0], statements[-1]
     return Inspection(
         first.start, last.start + len(last.text), len(statements), first is last and only_reads(session, first)
     )
 
 
-def _at_cursor(statements: list[Statement], text: str, cursor: int) -> Statement:
-    """Between two statements, the rest of a line and blank lines go with the first, and comments with the second."""
+def _at_cursor(statements: list[Statement], text: str, cursor: int) -> list[Statement]:
+    """The rest of a line and blank lines go with the statement before them, and comments with the next, if any."""
+    if not statements:
+        return []
     index = max(bisect_right(statements, cursor, key=lambda one: one.start) - 1, 0)
     found, line_start = statements[index], text.rfind("\n", 0, cursor) + 1
     if line_start > found.start + len(found.text) and text[line_start:].partition("\n")[0].strip():
-        return statements[min(index + 1, len(statements) - 1)]
-    return found
+        return statements[index + 1 : index + 2]
+    return [found]
 
 
 def only_reads(session: Session, statement: Statement) -> bool:

@@ -14,7 +14,7 @@ import msgspec
 
 from phantomdb.core.functions.json.conversion import exported
 from phantomdb.core.support.budgets import require_room_to_encode
-from phantomdb.core.values import JSON_TEXT, Kind, Type
+from phantomdb.core.values import JSON_TEXT, REAL, Kind, Type
 from phantomdb.core.values.casts import to_text
 from phantomdb.core.values.infinite import Infinite
 from phantomdb.core.values.json import write_in_order, write_json
@@ -48,7 +48,11 @@ def _document(value: object) -> object:
     return msgspec.Raw(write_json(value).encode())
 
 
-def _converter(type_: Type) -> Callable[[object], object] | None:
+def _converter(type_: Type, as_json_text: bool) -> Callable[[object], object] | None:
+    if as_json_text and (type_.kind is Kind.JSON or type_ == JSON_TEXT):
+        return lambda value: to_text(value, type_)
+    if type_ == REAL:  # with the digits of a real, not of its double
+        return lambda value: _finite(float(to_text(value, type_)))
     if type_.innermost == JSON_TEXT:  # written anew, since an answer in lines cannot take its line feeds
         return lambda value: msgspec.Raw(write_in_order(exported(value, type_)).encode())
     if type_.innermost.list_type is not None:
@@ -64,9 +68,9 @@ def _converter(type_: Type) -> Callable[[object], object] | None:
     return lambda value: to_text(value, type_)
 
 
-def converted(types: Sequence[Type], rows: Sequence[Row]) -> Sequence[Row]:
-    """The rows with their values converted for `encode`."""
-    converters = [(index, convert) for index, type_ in enumerate(types) if (convert := _converter(type_)) is not None]
+def converted(types: Sequence[Type], rows: Sequence[Row], *, as_json_text: bool = False) -> Sequence[Row]:
+    """The rows with their values converted for `encode`. `as_json_text`: json and jsonb become their texts."""
+    converters = [(at, convert) for at, type_ in enumerate(types) if (convert := _converter(type_, as_json_text))]
     if not converters or not rows:
         return rows
     columns = list(zip(*rows, strict=True))

@@ -33,11 +33,13 @@ T = TypeVar("T")
 
 
 class Statement(msgspec.Struct, forbid_unknown_fields=True):
-    """`parameters`: for ?, $1 or :name. `limit`: the most rows on a page."""
+    """`parameters`: for ?, $1 or :name. `limit`: the most rows on a page. `json_text`: pages give json and jsonb as
+    their texts, which tell JSON's null from SQL's and keep the order of keys."""
 
     sql: str
     parameters: list[Any] | dict[str, Any] = []
     limit: int | None = None
+    json_text: bool = False
 
 
 class Column(msgspec.Struct):
@@ -129,7 +131,7 @@ def _paged(body: Statement) -> Callable[[Session, Pages, Callable[[bytes], None]
             number, ahead = 1, rows.fetchmany(1) if columns else []
             while True:
                 texts, count, ahead = pages.fill(
-                    rows.fetchmany, ahead, lambda some: encode(converted(rows.types, some))
+                    rows.fetchmany, ahead, lambda some: encode(converted(rows.types, some, as_json_text=body.json_text))
                 )
                 page = encode(
                     {

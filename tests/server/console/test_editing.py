@@ -220,3 +220,26 @@ def test_a_cell_that_cannot_be_changed_says_why(browser, client, name, definitio
     open_cell(browser, 0, "n")
     opened = browser.run("return document.querySelector('.opened').innerText")
     assert reason in opened and "Save" not in opened
+
+
+def test_an_enter_that_is_held_down_saves_nothing(browser, client):
+    client.sql("CREATE TABLE held (id integer PRIMARY KEY, note text); INSERT INTO held VALUES (1, 'old')")
+    visit(browser, "held")
+    open_cell(browser, 0, "note")
+    client.sql("UPDATE held SET note = 'theirs'")
+    assert "Somebody else has changed it" in save(browser, "mine")
+    is_saving = browser.run("""const box = document.querySelector(".opened textarea")
+        return new Promise(resolve => setTimeout(() => {
+            box.dispatchEvent(new KeyboardEvent("keydown", {key: "Enter", repeat: true, bubbles: true}))
+            resolve(box.readOnly)
+        }))""")
+    assert not is_saving and client.rows("SELECT note FROM held") == [["theirs"]]
+
+
+def test_live_follows_a_changed_definition(browser, client):
+    client.sql("CREATE TABLE base AS SELECT 1 AS n; CREATE VIEW above AS SELECT n FROM base")
+    visit(browser, "above", is_live=True)
+    client.sql("UPDATE base SET n = 2")
+    browser.wait("the change", lambda: browser.cells() == [["2"]])
+    client.sql("CREATE OR REPLACE VIEW above AS SELECT n + 1 AS n, 7 AS m FROM base")
+    browser.wait("the new view", lambda: browser.cells() == [["3", "7"]])

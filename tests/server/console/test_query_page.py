@@ -71,3 +71,31 @@ def test_the_skip_link_stays_on_its_page(browser):
     browser.run("document.querySelector('.skip').focus()")
     browser.press(browser.keys.ENTER)
     assert browser.run("return [location.hash, document.activeElement.id]") == ["#/server/roles", "page"]
+
+
+def test_the_axis_of_a_chart_has_the_hour_that_the_browsers_zone_skips(browser):
+    browser.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "America/Los_Angeles"})
+    charted(browser, "VALUES (timestamp '2024-03-10 01:00', 1), ('2024-03-10 04:00', 2)")
+    labels = browser.run("return plot.axes[0].values(plot, [Date.parse('2024-03-10T02:30Z') / 1000], 0, 90, 1800)")
+    assert labels == ["2024-03-10\n02:30"]
+
+
+def test_an_answer_shows_values_as_sql_writes_them(browser):
+    ready(browser).write("""SELECT '"5"'::jsonb, 'null'::jsonb, NULL::jsonb, 0.1::real, '{"b":1,"1":2.50}'::json""")
+    click(browser, "Run")
+    assert browser.wait("the row", browser.cells) == [['"5"', "null", "null", "0.1", '{"b":1,"1":2.50}']]
+    are_null = "return [...document.querySelectorAll('.grid td')].map(cell => cell.classList.contains('null'))"
+    assert browser.run(are_null) == [False, False, True, False, False]
+
+
+def test_back_leaves_no_answer_of_another_statement(browser):
+    ready(browser).write("DELETE FROM flight")
+    click(browser, "Plan")
+    browser.shows("planned, not run")
+    browser.wait("an idle button", lambda: browser.run("return !document.querySelector('.query .main').ariaDisabled"))
+    browser.write("SELECT 42")
+    click(browser, "Run")
+    browser.wait("the row", browser.cells)
+    browser.driver.back()
+    browser.shows("waits for Run")
+    assert browser.cells() == []

@@ -76,11 +76,11 @@ def test_anything_else_may_write_and_is_not_run(client, text):
         ("SELECT 1;\n|\nSELECT 2", "SELECT 1"),
         ("SELECT 1;\n-- tw|o\nSELECT 2", "SELECT 2"),
         ("SELECT 1;\n|  SELECT 2", "SELECT 2"),
-        ("SELECT 1;\n-- end|", "SELECT 1"),
+        ("SELECT 1;\n-- end|", ""),
         (f"SELECT 1; {ROUTINE.replace('DELETE', 'DEL|ETE')}; SELECT 2", ROUTINE),
     ],
 )
 def test_the_cursor_chooses_one_statement(client, marked, statement):
     text = marked.replace("|", "")
     found = inspect(client, text, cursor=marked.index("|"))
-    assert (text[found["start"] : found["stop"]], found["count"]) == (statement, 1)
+    assert (text[found["start"] : found["stop"]], found["count"]) == (statement, 1 if statement else 0)

@@ -159,11 +159,12 @@ function askForKey(reason) {
 /** A statement that is refused if it would write. It must be a single one: another could end the transaction. */
 export const onlyReading = sql => `SET TRANSACTION READ ONLY;\n${sql}`
 
-/** The answer to a statement. `onlyReads`: it may not change anything. */
-export async function runSql(sql, {database = "main", parameters = [], limit, signal, onlyReads = false} = {}) {
+/** The answer to a statement. `onlyReads`: it may not change anything. `jsonText`: json and jsonb come as texts. */
+export async function runSql(sql, {database = "main", parameters = [], limit, signal, onlyReads, jsonText} = {}) {
     const text = onlyReads ? onlyReading(sql) : sql
     try {
-        return await request("POST", `${prefixOf(database)}/sql`, {sql: text, parameters, limit}, signal)
+        return await request("POST", `${prefixOf(database)}/sql`, {sql: text, parameters, limit, json_text: jsonText},
+            signal)
     } catch (error) {
         if (error.position) error.position = Math.max(error.position - (text.length - sql.length), 1)
         throw error

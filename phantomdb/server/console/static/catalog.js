@@ -29,8 +29,7 @@ export class Catalog extends EventTarget {
     isRead = false
 
     async load() {
-        this.databases = (await request("GET", "/catalog")).databases
-        this.isRead = true
+        Object.assign(this, await request("GET", "/catalog"), {isRead: true})
         for (const database of this.databases) {
             database.relations = database.relations.filter(relation => !SYSTEM.has(relation.schema))
             for (const relation of database.relations) relation.database = database.name
@@ -38,6 +37,9 @@ export class Catalog extends EventTarget {
         this.dispatchEvent(new Event("load"))
         return this
     }
+
+    /** Whether a definition has changed since load(). False if the server does not say. */
+    isOutdated() { return request("GET", "/catalog/version").then(now => now.version !== this.version, () => false) }
 
     get relations() { return this.databases.flatMap(database => database.relations) }
 

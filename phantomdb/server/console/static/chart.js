@@ -112,7 +112,7 @@ function drawn(host, columns, rows, {kind, x, y}) {
         ...sizeOf(host),
         scales: {x: {time: isPlaced && isTime, range: isPlaced ? undefined : [-0.6, rows.length - 0.4]},
             y: {range: kind === "bars" ? fromZero : undefined}},
-        axes: [{...axis, grid: {show: false}, ...isPlaced ? {} : {space: 90, incrs: STEPS,
+        axes: [{...axis, grid: {show: false}, ...isPlaced ? isTime && {space: 90, values: timeLabels} : {space: 90, incrs: STEPS,
             values: (_plot, positions) => positions.map(shortened)}}, {...axis, size: 64}],
         tzDate: seconds => uPlot.tzDate(new Date(seconds * 1000), "UTC"),
         series: [{label: x?.name ?? "row", value: (_plot, _position, _series, at) => at === null ? "–" : label(at)},
@@ -124,6 +124,15 @@ function drawn(host, columns, rows, {kind, x, y}) {
     plot.root.setAttribute("role", "img")
     plot.root.setAttribute("aria-label", spoken(kind, x, series, lines))
     return plot
+}
+
+const ROUND_ENDS = ["-01-01T00:00:00.000Z", "-01T00:00:00.000Z", "T00:00:00.000Z", ":00.000Z", ".000Z", "Z"]
+
+/** uPlot's own labels pass through the browser's zone, which lacks an hour each spring. */
+function timeLabels(_plot, positions) {
+    const texts = positions.map(seconds => new Date(Math.round(seconds * 1000)).toISOString())
+    const end = ROUND_ENDS.find(one => texts.every(text => text.endsWith(one)))
+    return texts.map(text => text.slice(0, -end.length).replace("T", "\n"))
 }
 
 /** The axis includes zero, so that a bar's length is its value. */

@@ -19,6 +19,7 @@ import {View} from "./view.js"
 
 const PAGE = 100                     // rows; the server sends fewer if they are large
 const PAUSE_MS = 250                 // between reloads of a table that changes
+const DEFINITIONS_MS = 2000          // between looks for a changed definition, of which no subscription tells
 const VALUES = 8                     // of a column, to choose from
 const whole = new Intl.NumberFormat("en")
 const clock = new Intl.DateTimeFormat(undefined, {timeStyle: "short"})
@@ -31,7 +32,7 @@ const shapeOf = relation => JSON.stringify({...relation, row_estimate: null})
 export class DataPage {
     /** `renew()` reads the catalog again, and replaces this page. */
     constructor(catalog, relation, renew) {
-        this.relation = relation
+        Object.assign(this, {catalog, relation})
         this.step = PAGE
         this.visit = new AbortController()
         catalog.addEventListener("load", () => this.#learn(catalog), {signal: this.visit.signal})
@@ -209,11 +210,17 @@ export class DataPage {
             this.#say(false, `Not live since ${clock.format(new Date())}`,
                 "The server does not answer; it is tried again")
         }
+        const looks = setInterval(async () => {
+            const isIdle = this.live.ariaPressed === "true" && !this.grid.isBusy && !document.hidden
+            if (isIdle && await this.catalog.isOutdated()) recount()
+        }, DEFINITIONS_MS)
+        signal.addEventListener("abort", () => clearInterval(looks))
         try {
             await watch(this.relation, changed, cut, signal)
         } catch (error) {
             if (signal.aborted) return
             this.#say(false, "Not live", error.message)
+            this.following.abort()
             this.following = null
         }
     }

@@ -1,6 +1,6 @@
 // Exports answers as files. The server is asked for the whole result, not only for the page that is shown.
 
-import {Failure, download} from "./api.js"
+import {Failure, download, parse} from "./api.js"
 import {announce, button, element} from "./dom.js"
 import {item, menu} from "./menu.js"
 import {forSpreadsheet, textOf} from "./values.js"
@@ -65,7 +65,9 @@ async function fromBrowser({columns, rows = [], more, document: source}, form) {
         return new Blob([isForPeople ? "\ufeff" : "", ...[columns.map(({name}) => name), ...rows].map(row =>
             columns.map((_column, at) => cell(row[at], change)).join(",") + "\n")], {type: "text/csv"})
     }
-    const all = source ?? rows.map(row => Object.fromEntries(columns.map(({name}, at) => [name, row[at]])))
+    const valueOf = (value, type) => /^jsonb?$/.test(type) && typeof value === "string" ? parse(value) : value
+    const all = source
+        ?? rows.map(row => Object.fromEntries(columns.map(({name, type}, at) => [name, valueOf(row[at], type)])))
     return new Blob([JSON.stringify(all, null, 2), "\n"], {type: "application/json"})
 }
 

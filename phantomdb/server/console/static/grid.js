@@ -259,7 +259,7 @@ export class Grid {
             if (event.key === "Escape") leave()
             else if (event.key === "Enter" && !event.shiftKey && !event.isComposing && save && event.target === text) {
                 event.preventDefault()
-                save.click()
+                if (!event.repeat) save.click()      // the key that has opened the cell, or has met a conflict
             }
         }}, text, problem, column.readOnly && element("small", {}, column.readOnly), element("div", {class: "row"},
             save, isEditable && column.isNullable && button("Set to null", () => store(null)),

@@ -32,7 +32,7 @@ export const RUN = {
         if (plans && count > 1) throw new Error(`A plan is of one statement, and these are ${count}. Nothing has run.`)
         if (plans) return show(await explained(text, onlyReads, database, signal))
         if (!onlyReads) mayWrite()
-        const answer = await runSql(text, {database, limit: PAGE, onlyReads: isUnasked, signal})
+        const answer = await runSql(text, {database, limit: PAGE, onlyReads: isUnasked, jsonText: true, signal})
         show(paged({columns: answer.columns, rows: answer.rows, count: answer.row_count, timeMs: answer.time_ms,
             tag: answer.tag, note: answer.notices?.join(" · "),
             file: onlyReads && {path: `${prefixOf(database)}/sql`, body: {sql: onlyReading(text)}}},

@@ -75,6 +75,7 @@ export class QueryPage {
             if (this.editor.text.trim()) note(language, this.editor.text)
             this.editor.text = text
         }
+        this.answer.replaceChildren()                          // it belongs to another address
         this.run({plans: parameters.has("plan"), isUnasked: true, text})
     }
 
@@ -172,7 +173,7 @@ export class QueryPage {
         this.stops.disabled = false
         try {
             source = await locate(language, source, database, signal)
-            if (!source.text.trim()) return
+            if (!source.text.trim()) return announce("There is nothing to run here.")
             if (!this.element.isConnected) throw new Error(LEFT)       // and "Run as" with it
             this.asked = {language, text: source.text, plans}
             note(language, source.text)
