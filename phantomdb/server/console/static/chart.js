@@ -110,6 +110,7 @@ function drawn(host, columns, rows, {kind, x, y}) {
     const axis = {stroke: colour("--quiet"), grid: {stroke: colour("--line"), width: 1}, ticks: {show: false}, font}
     const options = {
         ...sizeOf(host),
+        padding: [null, isTime ? 40 : null, null, null],       // for half of the last date
         scales: {x: {time: isPlaced && isTime, range: isPlaced ? undefined : [-0.6, rows.length - 0.4]},
             y: {range: kind === "bars" ? fromZero : undefined}},
         axes: [{...axis, grid: {show: false}, ...isPlaced ? isTime && {space: 90, values: timeLabels} : {space: 90, incrs: STEPS,
