@@ -148,7 +148,7 @@ def target_of_url(text: str, *, key: str = "", database: str | None = None) -> T
         )
     if parts.scheme == "phantomdb" and ":" in user:
         raise InvalidArgument(
-            "connect() takes no user and password, but a key: phantomdb://KEY@host:port; "
+            "connect() takes a key, not the login of a user: phantomdb://KEY@host:port; "
             "`phantomdb keys add DIR NAME --role ROLE` makes one for a role"
         )
     if parts.scheme != "phantomdb" or not hosts:

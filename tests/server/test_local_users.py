@@ -113,7 +113,7 @@ def test_a_user_name_with_an_empty_password_does_not_pass_for_the_admin(serve):
 
 
 def test_connect_says_that_it_takes_no_password():
-    with pytest.raises(phantomdb.errors.InvalidArgument, match="no user and password") as refusal:
+    with pytest.raises(phantomdb.errors.InvalidArgument, match="takes a key") as refusal:
         phantomdb.connect("phantomdb://app:secret@127.0.0.1:1")
     assert "secret" not in str(refusal.value)
 

@@ -61,18 +61,18 @@ def test_sql_runs_at_the_leader_of_its_rows(cluster: tuple[list[Nearby], httpx.C
 
 def test_any_node_edits_the_rows_of_any_group(cluster: tuple[list[Nearby], httpx.Client]) -> None:
     nodes, client = cluster
-    post(client, "CREATE COLLECTION memo; INSERT INTO memo (_id, n) VALUES (1, 0)")
+    post(client, "CREATE COLLECTION note; INSERT INTO note (_id, n) VALUES (1, 0)")
     for number, (asked, holder) in enumerate(zip(nodes, [*nodes[1:], nodes[0]], strict=True)):
         org = next(tenants_at(holder))
         with http_of(asked) as own:
-            tasks, memos = Rows(own, "task"), Rows(own, "memo")
+            tasks, notes = Rows(own, "task"), Rows(own, "note")
             assert not tasks.send("insert", cells={"org": str(org), "id": "71"})["conflict"]
             (row,) = tasks.read(filter="id = 71")["rows"]
             (moved,) = tasks.update(row, "id", "71", "72")["now"]["rows"]
             assert tasks.delete(row)["conflict"] and not tasks.delete(moved)["conflict"]
-            (memo,) = memos.read()["rows"]
-            assert not memos.update(memo, "n", str(number), str(number + 1))["conflict"]
-            assert memos.update(memo, "n", str(number), "0")["conflict"]
+            (note,) = notes.read()["rows"]
+            assert not notes.update(note, "n", str(number), str(number + 1))["conflict"]
+            assert notes.update(note, "n", str(number), "0")["conflict"]
     assert post(client, "SELECT count(*) FROM task WHERE id IN (71, 72)")["rows"] == [[0]]
 
 

@@ -366,7 +366,9 @@ def ask(connection: DocumentConnection, command: dict[str, Any]) -> dict[str, An
 def test_interrupting_a_connection_stops_its_aggregation(client: Any, served: tuple[Database, str]) -> None:
     client.main.item.insert_many([{"_id": number} for number in range(3000)])
     server = SERVERS[served[1]]
-    node = WireNode(server, Client(server.admission, server.admission.programs, "mongodb", Origin(), print))
+    node = WireNode(
+        server, Client(server.admission, server.admission.programs, "mongodb", Origin(is_trusted=True), print)
+    )
     connection = DocumentConnection(node.log_in, node)
     never = {"$match": {"$expr": {"$eq": [{"$add": ["$_id", "$$a"]}, -1]}}}
     pipeline = [
