@@ -136,10 +136,9 @@ def _answers(path: str) -> bool:
         with short(path) as name, socket.socket(socket.AF_UNIX) as probe:
             probe.connect(name)
     except OSError as error:
-        if isinstance(error, PermissionError) and os.path.exists(path):
+        if isinstance(error, PermissionError) and os.path.isdir(os.path.dirname(path)):
             raise Unauthorized(
-                f"{os.path.dirname(path)} is shared by programs of another user; phantomdb serve, with "
-                "keys, lets others in"
+                f"{os.path.dirname(path)} belongs to another user; phantomdb serve, with keys, lets others in"
             ) from None
         return False
     return True

@@ -64,7 +64,8 @@ def test_any_node_edits_the_rows_of_any_group(cluster: tuple[list[Nearby], httpx
     post(client, "CREATE COLLECTION note; INSERT INTO note (_id, n) VALUES (1, 0)")
     for number, (asked, holder) in enumerate(zip(nodes, [*nodes[1:], nodes[0]], strict=True)):
         org = next(tenants_at(holder))
-        with http_of(asked) as own:
+        member = asked.host.member
+        with httpx.Client(base_url=member.identity.locations[member.replica].http, timeout=30, verify=False) as own:
             tasks, notes = Rows(own, "task"), Rows(own, "note")
             assert not tasks.send("insert", cells={"org": str(org), "id": "71"})["conflict"]
             (row,) = tasks.read(filter="id = 71")["rows"]

@@ -38,7 +38,7 @@ def nodes(tmp_path: Path) -> Iterator[list[Nearby]]:
 
 
 def connect(node: Nearby) -> closing[psycopg.Connection[Any]]:
-    return closing(psycopg.connect(f"postgresql://any@{node.address}/main", autocommit=True))
+    return closing(psycopg.connect(f"postgresql://phantomdb@{node.address}/main", autocommit=True))
 
 
 @pytest.mark.parametrize("is_sharded", [False, pytest.param(True, marks=pytest.mark.long)])
@@ -201,7 +201,7 @@ def test_asyncpgs_statements_follow_definitions_across_the_loss_of_the_leader(no
             assert list(map(tuple, await client.fetch(text, 1))) == [expected]
 
     async def work() -> None:
-        clients = [await asyncpg.connect(f"postgresql://any@{node.address}/main") for node in nodes[1:]]
+        clients = [await asyncpg.connect(f"postgresql://phantomdb@{node.address}/main") for node in nodes[1:]]
         try:
             await clients[0].execute("CREATE SCHEMA early; CREATE TABLE t AS SELECT 1 AS n")
             for client in clients:

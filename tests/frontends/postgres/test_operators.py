@@ -75,7 +75,7 @@ def test_a_dump_restores_operators_here_and_in_postgresql(
     with postgresql.connect() as judge:
         judge.execute("CREATE DATABASE with_operators")
         theirs = f"host={judge.info.host} port={judge.info.port} user=judge dbname=with_operators"
-    ours = f"host=127.0.0.1 port={port} user=any dbname="
+    ours = f"host=127.0.0.1 port={port} user=phantomdb dbname="
     dump = subprocess.check_output([programs / "pg_dump", "--no-owner", "--no-privileges", f"{ours}main"])
     assert b"'joins'" in dump
     for target in (f"{ours}restored", theirs):
@@ -90,7 +90,7 @@ def test_each_kind_of_client_passes_operands(db: phantomdb.Database, port: int) 
     text = "SELECT a + ? FROM t WHERE a ~<< ANY (?)"
     with (
         phantomdb.connect(f"phantomdb://127.0.0.1:{port}") as remote,
-        psycopg.connect(f"postgresql://any@127.0.0.1:{port}/main", autocommit=True) as client,
+        psycopg.connect(f"postgresql://phantomdb@127.0.0.1:{port}/main", autocommit=True) as client,
     ):
         for end in "wxyz":  # a repeated statement takes other paths
             assert (
