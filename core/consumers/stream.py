@@ -12,7 +12,7 @@ from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
 from phantomdb.core.consumers.tables import NamedTables
 from phantomdb.core.errors import ConsumerLost, FeedLost, SnapshotTooOld
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
-from phantomdb.core.tables.changes import RowBatch, RowChange, for_programs
+from phantomdb.core.tables.changes import RowBatch, RowChange, converted
 from phantomdb.core.tables.subscription import Subscription
 
 if TYPE_CHECKING:
@@ -109,11 +109,12 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
                 return None
             batch = RowBatch(reached_ts, ())
         self._delivered_ts = batch.timestamp
-        return ConsumerBatch(batch.timestamp, batch.changes, self._name, self._session.name, self._source)
+        changes = converted(batch, self._form).changes
+        return ConsumerBatch(batch.timestamp, changes, self._name, self._session.name, self._source)
 
     def _next_commit(self, reached_ts: int) -> RowBatch | None:
         while True:
-            batch, tables = self._changes._take(), self._tables
+            batch, tables = self._changes._take_stored(), self._tables
             if tables is None or self._changes.is_closed:
                 return batch
             try:
@@ -145,7 +146,7 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
             self._subscribe(timestamp)
         filled = self._changes._shown(RowBatch(timestamp, tuple(tables.rows(sorted(come), timestamp))))
         others = [change for change in commit.changes if change.table.id not in left]
-        return RowBatch(timestamp, (*emptied, *others, *for_programs(RowBatch(timestamp, filled)).changes))
+        return RowBatch(timestamp, (*emptied, *others, *filled))
 
     def _due(self) -> None:
         """The hub calls this every second, since commits of other tables wake nobody."""

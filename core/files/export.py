@@ -25,12 +25,10 @@ from phantomdb.core.files.column_names import unique_names
 from phantomdb.core.files.files import FileFormat, opened
 from phantomdb.core.files.formats.fields import writer_of
 from phantomdb.core.files.nul_characters import may_hold_nul, require_no_nul
-from phantomdb.core.functions.json.conversion import exported
 from phantomdb.core.query.result import RowStream
 from phantomdb.core.query.result.portions import portions, unconverted
-from phantomdb.core.values import TEXT, Kind, Type
-from phantomdb.core.values.casts import to_text
-from phantomdb.core.values.json import write_in_order, write_json
+from phantomdb.core.values import TEXT
+from phantomdb.core.values.json_outputs import json_lines
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -188,30 +186,11 @@ def _write_binary(result: RowStream, file: IO[bytes], file_format: FileFormat, r
 
 
 def _write_json_lines(result: RowStream, file: IO[bytes], _format: FileFormat, report: Report) -> int:
-    plain = {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.JSON, Kind.ANY, Kind.TEXT, Kind.ARRAY}
-    is_plain = [type_.kind in plain and not type_.needs_format for type_ in result.types]
-    writers = [
-        write_json if is_so else partial(_json_text, type_) for type_, is_so in zip(result.types, is_plain, strict=True)
-    ]
-    names = [write_json(name) for name in unique_names(result.names)]  # most readers keep only the last duplicate
-    count = 0
+    names, count = unique_names(result.names), 0  # most readers keep only the last duplicate
     for rows in _batches(result, report):
-        fields = (
-            [
-                f"{name}:{'null' if value is None else write(value)}"
-                for name, value, write in zip(names, row, writers, strict=True)
-            ]
-            for row in rows
-        )
-        file.write("".join("{" + ",".join(row) + "}\n" for row in fields).encode())
+        file.write(json_lines(names, result.types, rows))
         count += len(rows)
     return count
-
-
-def _json_text(type_: Type, value: Any) -> str:
-    if type_.innermost.is_json:
-        return write_in_order(exported(value, type_))
-    return write_json(exported(value, type_) if type_.needs_format else to_text(value, type_))
 
 
 def _write_parquet(result: RowStream, file: IO[bytes], _format: FileFormat, report: Report) -> int:

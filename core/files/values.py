@@ -42,12 +42,13 @@ from phantomdb.core.values import (
     TIMESTAMP,
     TIMESTAMPTZ,
     UUID_TYPE,
+    Composite,
     Kind,
     Type,
     array,
     decimal,
 )
-from phantomdb.core.values.casts import caster
+from phantomdb.core.values.casts import caster, record_of
 from phantomdb.core.values.coercion import Context, can_cast
 from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.core.values.json import read_exported, write_in_order, write_json
@@ -228,6 +229,10 @@ def _of_any_class(target: Type) -> Callable[[object], object]:
         return partial(_as_document, _json_reader(target))
     casts: dict[type, Callable[[object], object]] = {type(None): _same}
     element = None if target.element is None else _of_any_class(target.element)
+    if target.composite is not None:
+        casts[dict] = partial(_record, target.composite, list(map(_of_any_class, target.composite.types)))
+    elif target.list_type is not None:
+        casts[list] = lambda numbers: target.data_type.parse(write_json(numbers))
 
     def convert(value: Any) -> object:
         if value.__class__ is int and not -1 << 63 <= value < 1 << 63:
@@ -241,6 +246,13 @@ def _of_any_class(target: Type) -> Callable[[object], object]:
         return cast(value)
 
     return convert
+
+
+def _record(row: Composite, converters: Sequence[Callable[[object], object]], fields: dict[str, object]) -> str:
+    """A value of a composite type from a JSON object, as exports write it."""
+    if unknown := fields.keys() - row.names:
+        raise DatatypeMismatch(f'type {row.name} has no field "{min(unknown)}"')
+    return record_of([convert(fields.get(name)) for name, convert in zip(row.names, converters, strict=True)], row)
 
 
 def _json_reader(target: Type) -> Callable[[str], object]:

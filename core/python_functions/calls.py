@@ -27,8 +27,9 @@ from phantomdb.core.python_functions import results
 from phantomdb.core.python_functions.annotations import Hint
 from phantomdb.core.python_functions.declarations import Declaration, declaration_named
 from phantomdb.core.python_functions.registered import PythonFunction
-from phantomdb.core.values import ANY, JSON_NULL, JSON_TEXT, TIMESTAMP, TIMESTAMPTZ, Interval, Kind, Type
+from phantomdb.core.values import ANY, JSON_NULL, TIMESTAMP, TIMESTAMPTZ, Interval, Kind, Type
 from phantomdb.core.values.coercion import same_shape
+from phantomdb.core.values.outputs import python_converter
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -142,9 +143,8 @@ def _guarded(name: str, target: Callable[..., Any], *arguments: object) -> Any:
 def _argument_converter(hint: Hint, type_: Type) -> Callable[[Any], object] | None:
     if type_.kind in (Kind.JSON, Kind.ANY):
         return lambda value: None if value is JSON_NULL else results.unshared(value)
-    if type_.innermost == JSON_TEXT:
-        read = type_.data_type.to_python
-        return lambda value: None if value is None or (document := read(value)) is JSON_NULL else document
+    if (convert := python_converter(type_)) is not None:
+        return lambda value: None if value is None or (converted := convert(value)) is JSON_NULL else converted
     if hint.is_timedelta:
         return _timedelta if type_.element is None else lambda items: [item and _timedelta(item) for item in items]
     return results.unshared if type_.kind is Kind.ARRAY else None

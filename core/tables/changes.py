@@ -14,7 +14,7 @@ the catalog as of the batch is read; a feed that has fallen behind the retention
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import groupby
 from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple, cast
@@ -30,7 +30,8 @@ from phantomdb.core.storage.feed import Batch, Feed, batches_of, open_feed
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.old_rows import OldRows
 from phantomdb.core.tables.rows import HIDDEN, TableStore
-from phantomdb.core.values import Value, documents_reader
+from phantomdb.core.values import Type, Value
+from phantomdb.core.values.outputs import Form
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.feed import ShardedFeed
@@ -71,14 +72,29 @@ class RowBatch(NamedTuple):
     changes: tuple[RowChange, ...]
 
 
-def for_programs(batch: RowBatch) -> RowBatch:
-    """The batch with documents in place of the texts of json."""
+def key_types(table: Table) -> list[Type]:
+    """The types of the values in the `key` of a change; none for a row id, which needs no conversion."""
+    return [] if table.has_hidden_key else [table.column_by_id(number).type for number in table.primary_key]
+
+
+def converted(batch: RowBatch, form: Form, types_of_key: Callable[[Table], Sequence[Type]] = key_types) -> RowBatch:
+    """The batch with its keys and rows in a form of core/values/outputs.py."""
     changes: list[RowChange] = []
     for table, group in groupby(batch.changes, attrgetter("table")):
-        if (read := documents_reader([column.type for column in table.columns])) is None:
+        convert = form([column.type for column in table.columns])
+        if convert is None:
             changes += group
-        else:
-            changes += [RowChange(table, key, old and read(old), new and read(new)) for _, key, old, new in group]
+            continue
+        convert_key = form(types_of_key(table))
+        changes += [
+            RowChange(
+                table,
+                key if key is None or convert_key is None else convert_key(key, HIDDEN),
+                old and convert(old, HIDDEN),
+                new and convert(new, HIDDEN),
+            )
+            for _, key, old, new in group
+        ]
     return RowBatch(batch.timestamp, tuple(changes))
 
 

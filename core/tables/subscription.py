@@ -11,6 +11,7 @@ from typing import Generic, Self, TypeVar
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.resource import Resource
 from phantomdb.core.support.stopping import waiting
+from phantomdb.core.values.outputs import Form, python_rows
 
 T = TypeVar("T")
 
@@ -25,6 +26,7 @@ class Subscription(Resource, Generic[T]):
         self._error: PhantomError | None = None
         self.is_closed = False
         self._on_ready: Callable[[], object] | None = None  # called in another thread; be quick, do not raise
+        self._form: Form = python_rows  # of the rows in its items; set it before the first _take()
 
     def _take(self) -> T | None:
         """What has happened since the last call, or None. After it has returned something, the subscriber is woken when

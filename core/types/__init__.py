@@ -604,8 +604,10 @@ class DataType:
 
     # The classes whose instances a program may pass as parameters, by name, so that no library is loaded for them.
     python_classes: ClassVar[tuple[str, ...]] = ()
-    # The array type that stands for this one in documents, subscriptions and GraphQL, if `to_python` gives lists.
+    # The array type that stands for this one in documents and GraphQL, if `to_python` gives lists.
     list_type: ClassVar[Type | None] = None
+    # The primitive type of what `to_python` gives, if there is one. Documents then show that, not the stored value.
+    document_type: ClassVar[Type | None] = None
     takes_float_arrays: ClassVar[bool] = False  # its cast from `list_type` also takes a NumPy array of floats
     graphql_scalar: str = "String"  # "String" carries the text form, any other scalar the stored value
     graphql_form: ClassVar[str] = ""  # "record", "range" or "multirange": a column also has a field with an object
@@ -618,7 +620,7 @@ class DataType:
         return str(instance)
 
     def to_python(self, value: Any) -> Any:
-        """Returns what a Python program gets in a row."""
+        """Returns what a Python program gets, by every way out: core/values/outputs.py."""
         return value
 
     @property
@@ -626,7 +628,7 @@ class DataType:
         return type(self).to_python is not DataType.to_python
 
     def to_json(self, value: Any) -> object:
-        """Returns what to_jsonb() makes of a value: a string, unless the type knows better."""
+        """Returns the value in JSON, a string unless the type knows better: core/values/json_outputs.py."""
         return self.format(value)
 
     def to_arrow(self, column: pa.Array) -> pa.Array:

@@ -54,6 +54,7 @@ def _least_context(source: Type, target: Type) -> Context | None:
 class Json(DataType):
     name, oid, array_oid = "json", 114, 199
     is_canonical = False
+    document_type = JSON_AS_JSONB
     graphql_scalar = "JSON"
 
     @classmethod

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import struct
 from collections.abc import Callable, Sequence
 from decimal import Decimal
@@ -109,6 +110,10 @@ class _Float(_Fixed):
     def format(self, value: float) -> str:
         return numbers.write_float(value, self.type.bits)
 
+    def to_json(self, value: float) -> float | str:
+        """JSON has no NaN and no infinity."""
+        return value if math.isfinite(value) else self.format(value)
+
     def styled_format(self, styles: Styles) -> Callable[[float], str] | None:
         from phantomdb.core.values.styled_texts import write_rounded
 
@@ -119,6 +124,10 @@ class _Float(_Fixed):
 class Real(_Float):
     name, sql_name, oid, array_oid = "float4", "real", 700, 1021
     plain, size, binary = REAL, 4, struct.Struct(">f")
+
+    def to_json(self, value: float) -> float | str:
+        """With the digits of a real, not of its double."""
+        return super().to_json(float(self.format(value)))
 
 
 @register
@@ -134,6 +143,9 @@ class Numeric(Primitive):
     category = "N"
     plain = NUMERIC
     graphql_scalar = "Decimal"
+
+    def to_json(self, value: Decimal) -> Decimal | str:
+        return value if value.is_finite() else str(value)
 
     @classmethod
     def declare(cls, modifiers: Sequence[int] = ()) -> Type:

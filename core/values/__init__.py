@@ -24,10 +24,10 @@ from __future__ import annotations
 
 import datetime
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from decimal import Decimal
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.values import objects as _objects
 from phantomdb.core.types import Composite as Composite
@@ -247,28 +247,12 @@ def with_documents(type_: Type) -> Type:
 
 
 def in_documents(type_: Type) -> Type:
-    """The type of a value in a row that is shown as a document: json is parsed, and a vector is an array."""
-    if type_.innermost.list_type is None:
-        return with_documents(type_)
-    return type_.list_type or array(in_documents(type_.element or type_))
-
-
-def documents_reader(types: Sequence[Type]) -> Callable[[Sequence[object]], tuple[Any, ...]] | None:
-    """The function that gives a row the values of in_documents() of its types. None: they are the stored ones."""
-    readers = {
-        at: type_.data_type.to_python
-        for at, type_ in enumerate(types)
-        if type_.innermost.name == "json" or type_.innermost.list_type
-    }
-
-    def read(row: Sequence[object]) -> tuple[object, ...]:
-        values = list(row)
-        for at, to_python in readers.items():
-            if isinstance(values[at], str | list | bytes):  # neither NULL nor hidden
-                values[at] = to_python(values[at])
-        return tuple(values)
-
-    return read if readers else None
+    """The type of a value in a row that is shown as a document: json is parsed, a vector is an array, and a tsvector
+    is its text. Any other type is returned itself."""
+    inner = type_.innermost
+    if inner.is_primitive or (shown := inner.data_type.document_type) is None:
+        return type_
+    return shown if type_.element is None else array(in_documents(type_.element))
 
 
 def row(parts: tuple[Type, ...]) -> Type:

@@ -22,6 +22,7 @@ from bson import Timestamp
 from phantomdb.core.catalog.objects import Database, Schema, Table
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
+from phantomdb.core.values.outputs import stored_rows
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, InvalidResumeToken
 from phantomdb.frontends.document.stages.compiler import Context, Pipeline, compile_pipeline
@@ -81,6 +82,7 @@ class ChangeStream:
             since = _commit_timestamp(start) - 1
         self._table = table
         self._rows = session.changes(None if table is None else {table}, since, has_definitions=name is not None)
+        self._rows._form = stored_rows
         # Otherwise the changes of the commit may have another order than when their positions were counted.
         self._positions_hold = since is not None and self._engine.store.feed_start()[0] <= since
         self._token: Mapping[str, Any] = token or _token(self._rows._token, _WHOLE)
@@ -241,7 +243,7 @@ class ChangeStream:
         table = document_table(self._engine, change.table)
         number: Any = (change.key or (None,))[0]
         key = table.layout.row_key([None] * len(row), number) if table.layout.has_hidden_key else b""
-        return values.decode(table.encoded_change(key, row))
+        return values.decode(table.encoded(key, row))
 
 
 def difference(old: Document, new: Document) -> Document:

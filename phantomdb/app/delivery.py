@@ -9,25 +9,23 @@ from __future__ import annotations
 
 import inspect
 import logging
-import math
 import threading
 import traceback
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
-from decimal import Decimal
+from dataclasses import dataclass, field
+from functools import partial
 from hashlib import blake2b
-from typing import TYPE_CHECKING, cast
-
-import msgspec
+from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.consumers import positions
 from phantomdb.core.errors import DatabaseClosed, FeedLost, InvalidArgument, PhantomError
 from phantomdb.core.errors.statements import InvalidDefinition, QueryError, UndefinedDatabase, UndefinedTable
 from phantomdb.core.python_functions.context import Context, Row, call_with_context, run_until_committed
-from phantomdb.core.values import DOUBLE, INTERVAL, JSON_NULL, Interval
-from phantomdb.core.values.casts import to_text
+from phantomdb.core.tables.changes import RowBatch, RowChange, converted
+from phantomdb.core.values.json_outputs import encode, interoperable, json_rows
+from phantomdb.core.values.outputs import Form, python_rows, stored_rows
 from phantomdb.protocol.errors import ConnectionLost, Overloaded, TransactionLost
 
 if TYPE_CHECKING:
@@ -35,7 +33,6 @@ if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.methods import ProgramSession
-    from phantomdb.core.tables.changes import RowChange
 
 POLL_S = 0.25  # between looks at the lock, the leadership and the end
 PAUSE_S_MAX = 60.0  # between two attempts
@@ -45,7 +42,6 @@ FAILURES = """CREATE SCHEMA IF NOT EXISTS on_change;
     CREATE TABLE IF NOT EXISTS on_change.failure (consumer text NOT NULL, failed_at timestamptz NOT NULL DEFAULT now(),
         attempts integer NOT NULL, error text NOT NULL, change json NOT NULL);
     ALTER TABLE on_change.failure ENABLE ROW LEVEL SECURITY"""
-_encode = msgspec.json.Encoder(enc_hook=str, decimal_format="number").encode
 log = logging.getLogger("phantomdb.app")
 
 
@@ -59,26 +55,21 @@ class Change:
     key: tuple[object, ...] | None
     old: Row | None
     new: Row | None
+    _stored: RowChange | None = field(default=None, repr=False, compare=False)  # a program's own change has none
 
     @property
     def json(self) -> bytes:
-        """All fields as JSON. The timestamp is a text, since JavaScript's numbers are too short for it."""
-        return _encode(_for_json(vars(self) | {"timestamp": str(self.timestamp)}))
+        """All fields as JSON that JavaScript reads without loss: the timestamp and other long numbers are strings."""
+        if self._stored is None:
+            key, old, new = map(interoperable, (self.key, self.old, self.new))
+        else:
+            change = _in_form(self._stored, partial(json_rows, for_javascript=True))
+            key, old, new = interoperable(change.key), change.values(change.old), change.values(change.new)
+        return encode({"timestamp": str(self.timestamp), "table": self.table, "key": key, "old": old, "new": new})
 
 
-def _for_json(value: object) -> object:
-    """Replaces the values that the encoder would misrepresent by PostgreSQL's forms."""
-    if isinstance(value, Interval):
-        return to_text(value, INTERVAL)
-    if isinstance(value, float) and not math.isfinite(value):
-        return to_text(value, DOUBLE)
-    if isinstance(value, Decimal) and not value.is_finite():
-        return str(value)
-    if isinstance(value, dict):
-        return {name: _for_json(item) for name, item in value.items()}
-    if type(value) in (list, tuple):
-        return list(map(_for_json, cast("Sequence[object]", value)))
-    return None if value is JSON_NULL else value
+def _in_form(stored: RowChange, form: Form) -> RowChange:
+    return converted(RowBatch(0, (stored,)), form).changes[0]
 
 
 @dataclass(frozen=True)
@@ -196,6 +187,7 @@ class _Delivery:
         # A node that has just begun to lead may have taken writes before this thread has noticed.
         self.prepare(session, 0 if self._was_prepared else self._term.first_ts)
         with session.changes(self._handler.tables, consumer=self._handler.name) as batches:
+            batches._form = stored_rows
             while not self._is_over and not batches.is_closed:
                 if (batch := batches.next(POLL_S)) is None:
                     continue
@@ -253,4 +245,5 @@ def _described(session: ProgramSession, batch: ConsumerBatch[Result], change: Ro
         catalog = session.engine.tables.catalogs.as_of(batch.timestamp)
     schema = catalog.schema_by_id(change.table.schema).name
     table = change.table.name if schema == DEFAULT_SCHEMA else f"{schema}.{change.table.name}"
-    return Change(batch.timestamp, table, change.key, change.values(change.old), change.values(change.new))
+    shown = _in_form(change, python_rows)
+    return Change(batch.timestamp, table, shown.key, shown.values(shown.old), shown.values(shown.new), change)

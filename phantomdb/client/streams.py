@@ -19,11 +19,12 @@ from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
 from phantomdb.core.errors import FeedLost
 from phantomdb.core.frontends.responses import GraphqlResponse
 from phantomdb.core.notifications.messages import Notification
-from phantomdb.core.query.live.queries import LiveUpdate, RowStep
+from phantomdb.core.query.live.queries import LiveUpdate, RowStep, converted_update
 from phantomdb.core.storage.feed import Batch, Change
 from phantomdb.core.support.resource import Resource
-from phantomdb.core.tables.changes import RowBatch, RowChange
+from phantomdb.core.tables.changes import RowBatch, RowChange, converted
 from phantomdb.core.values import Type
+from phantomdb.core.values.outputs import python_rows_of_documents
 from phantomdb.protocol.answers import Item, Subscribed
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.errors import ConnectionLost
@@ -59,6 +60,9 @@ class Feed(Generic[T]):
         """Decodes an item, and moves `position` past it."""
         raise NotImplementedError
 
+    def describe(self, about: Any) -> None:
+        """Takes the description of the items, which the server sends again beside an item once it has changed."""
+
     def of(self, source: Source) -> Self:
         """Gives the feed the role and settings that it inherits from its caller."""
         self._settings, self._caller = source.inherited(), source.current
@@ -84,6 +88,8 @@ class Feed(Generic[T]):
             if answer.is_last:
                 self.close()
             if answer.item is not None:
+                if answer.position is not None:
+                    self.describe(answer.position)
                 return self.read(answer.item)
             if answer.position is not None:  # or a quiet table's last change would become too old
                 self.position = answer.position
@@ -130,12 +136,16 @@ class LiveFeed(Feed[LiveUpdate]):
 
     async def subscribe(self, connection: Connection) -> int:
         answer = Subscribed.of(await connection.call("subscribe", "live", *self._arguments))
-        names, types = answer.about
-        self.names, self.types = tuple(names), tuple(map(type_of_wire, types))
+        self.describe(answer.about)
         return answer.subscription
 
+    def describe(self, about: Any) -> None:
+        names, types = about
+        self.names, self.types = tuple(names), tuple(map(type_of_wire, types))
+        self._convert = python_rows_of_documents(self.types)
+
     def read(self, item: Any) -> LiveUpdate:
-        return live_update_of(item)
+        return converted_update(live_update_of(item), self._convert)
 
 
 class GraphqlFeed(Feed[GraphqlResponse]):
@@ -374,7 +384,7 @@ def row_batch_of(message: list[Any]) -> RowBatch:
         )
         for number, name, columns in tables
     }
-    return RowBatch(
+    batch = RowBatch(
         timestamp,
         tuple(
             [
@@ -386,3 +396,5 @@ def row_batch_of(message: list[Any]) -> RowBatch:
             ]
         ),
     )
+    keys = {-number: [column.type for column in entry.columns] for number, entry in by_id.items() if number < 0}
+    return converted(batch, python_rows_of_documents, lambda table: keys.get(table.id, ()))

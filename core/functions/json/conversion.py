@@ -20,33 +20,26 @@ def document_of(value: object, type_: Type) -> object:
     return converter(type_)(value)
 
 
-def exported(value: object, type_: Type) -> object:
-    """document_of() for files and the answers of HTTP, in which money is a number."""
-    return _named_converter(type_, type_.full_name, True)(value)
-
-
 def converter(type_: Type) -> Caster:
     """Returns the function that converts the values of a type. NULL and JSON's null become None."""
-    return _named_converter(type_, type_.full_name, False)
+    return _named_converter(type_, type_.full_name)
 
 
 @lru_cache(maxsize=1024)
-def _named_converter(type_: Type, _full_name: str, is_exported: bool) -> Caster:
-    convert = _converter_of_values(type_, is_exported)
+def _named_converter(type_: Type, _full_name: str) -> Caster:
+    convert = _converter_of_values(type_)
     return convert if convert in (unchanged, inner) else Strict(convert)
 
 
-def _converter_of_values(type_: Type, is_exported: bool) -> Caster:
-    def of_part(part: Type) -> Caster:
-        return _named_converter(part, part.full_name, is_exported)
-
+def _converter_of_values(type_: Type) -> Caster:
     if (row := type_.composite) is not None:
-        read, converters = fields_reader(row), list(map(of_part, row.types))
+        read, converters = fields_reader(row), list(map(converter, row.types))
         return lambda text: dict(zip(row.names, map(call, converters, read(text)), strict=True))
     if not type_.is_primitive:
-        return writer(type_) if type_.name == "money" and not is_exported else type_.data_type.to_json
+        is_text_in_sql = type_.name == "money" or type_.list_type is not None  # as in PostgreSQL
+        return writer(type_) if is_text_in_sql else type_.data_type.to_json
     if type_.element is not None:
-        convert = of_part(type_.element)
+        convert = converter(type_.element)
         return list if convert is unchanged else lambda items: list(map(convert, items))
     match type_.kind:
         case Kind.ANY:

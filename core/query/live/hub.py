@@ -30,7 +30,7 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.indexes.keys import Row, picker
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
 from phantomdb.core.storage.feed import WAIT_MS, Batch, Change, Wanted, open_feed
-from phantomdb.core.tables.changes import RowBatch, RowChange, RowDecoder, for_programs, watch_rows
+from phantomdb.core.tables.changes import RowBatch, RowChange, RowDecoder, converted, watch_rows
 from phantomdb.core.tables.subscription import Subscription
 
 if TYPE_CHECKING:
@@ -509,7 +509,7 @@ class ChangeStream(Subscription[RowBatch]):
 
     def _take(self) -> RowBatch | None:
         batch = self._take_stored()
-        return None if batch is None else for_programs(batch)
+        return None if batch is None else converted(batch, self._form)
 
     def _take_stored(self) -> RowBatch | None:
         """Returns the next batch with its values as they are stored, or None. Raises FeedLost if the subscriber was too

@@ -38,7 +38,8 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.tables.subscription import Subscription
-from phantomdb.core.values import BYTES, Kind, Type, documents_reader, in_documents
+from phantomdb.core.values import BYTES, Kind, Type
+from phantomdb.core.values.outputs import Form, RowConverter
 
 if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
@@ -114,7 +115,7 @@ class LiveQuery(Subscription[LiveUpdate]):
 
     @property
     def types(self) -> tuple[Type, ...]:
-        return tuple(map(in_documents, self._result.types))
+        return self._result.types
 
     def _take(self) -> Any:
         """Returns the next update, or None. An error of the query ends the subscription."""
@@ -122,7 +123,7 @@ class LiveQuery(Subscription[LiveUpdate]):
         if self.is_closed:
             return None
         try:
-            self._rows, update = self._result.since(self._rows)
+            self._rows, update = self._result.since(self._rows, self._form)
         except BaseException:
             self.close()
             raise
@@ -157,7 +158,7 @@ class LiveResult:
         self._watched_inside: frozenset[int] = frozenset()  # relations that its functions have read
         self._is_registered = False  # the hub has `_watched`; it must before a run
         self._rows: Rows | None = None
-        self._updates: dict[int, tuple[Rows | None, object]] = {}  # by id of the previous rows
+        self._updates: dict[tuple[int, Form], tuple[Rows | None, object]] = {}  # by id of the previous rows
         self._outdated_ts = self._seen_ts = 0
         self._is_due = False  # by the clock or the catalog, whatever the timestamps say
         self._follows_clock = False
@@ -212,7 +213,7 @@ class LiveResult:
 
     # ---------------------------------------------------------------- results
 
-    def since(self, before: Rows | None) -> tuple[Rows, object]:
+    def since(self, before: Rows | None, form: Form) -> tuple[Rows, object]:
         """(the current rows, the update for a subscriber that has `before`). The update is None if nothing changed."""
         with self._running:
             is_outdated = self._rows is None or self._is_due or self._outdated_ts > self._seen_ts
@@ -227,37 +228,38 @@ class LiveResult:
                     self._is_due = True
                     raise
             assert self._rows is not None
-            return self._rows, None if before is self._rows else self._update(before)
+            return self._rows, None if before is self._rows else self._update(before, form)
 
     def _renew(self) -> None:
         self._is_due = False
         rows = self._by_identity(self._run())
         if self._rows is not None and self._is_equal(self._rows, rows):
-            self._updates.pop(id(None), None)  # the next first result has a newer timestamp
+            # the next first result has a newer timestamp
+            self._updates = {key: cached for key, cached in self._updates.items() if cached[0] is not None}
         else:
             self._rows = rows
             self._updates.clear()
 
-    def _update(self, before: Rows | None) -> object:
+    def _update(self, before: Rows | None, form: Form) -> object:
         """The update from `before` to the newest rows; computed once for all subscribers that have `before`."""
-        cached = self._updates.get(id(before))
+        cached = self._updates.get((id(before), form))
         if cached is None:
-            cached = before, self._new_update(before)
+            cached = before, self._new_update(before, form)
             if len(self.subscribers) > 1:
-                self._updates[id(before)] = cached
+                self._updates[id(before), form] = cached
         return cached[1]
 
-    def _new_update(self, before: Rows | None) -> object:
+    def _new_update(self, before: Rows | None, form: Form) -> object:
         assert self._rows is not None and self._bound is not None
         if before is None:
             update = LiveUpdate(self._seen_ts, list(self._rows.values()), (), len(self._rows))
         elif not self._has_steps:
-            return None if self._is_equal(before, self._rows) else self._update(None)
+            return None if self._is_equal(before, self._rows) else self._update(None, form)
         elif steps := difference(before, self._rows, self._is_same):
             update = LiveUpdate(self._seen_ts, None, steps, len(self._rows))
         else:
             return None
-        return _for_programs(update, self.types) if self._bound.write is None else self._bound.write(update)
+        return converted_update(update, form(self.types)) if self._bound.write is None else self._bound.write(update)
 
     def _run(self) -> list[Row]:
         session = self.session
@@ -383,13 +385,12 @@ class LiveResult:
         return list(before) == list(after) and all(map(self._is_same, before.values(), after.values()))
 
 
-def _for_programs(update: LiveUpdate, types: Sequence[Type]) -> LiveUpdate:
-    """The update with documents in place of the texts of json."""
-    if (read := documents_reader(types)) is None:
+def converted_update(update: LiveUpdate, convert: RowConverter | None) -> LiveUpdate:
+    if convert is None:
         return update
     return update._replace(
-        rows=update.rows and list(map(read, update.rows)),
-        steps=tuple([step._replace(row=step.row and read(step.row)) for step in update.steps]),
+        rows=update.rows and convert.rows(update.rows),
+        steps=tuple([step._replace(row=step.row and convert(step.row)) for step in update.steps]),
     )
 
 

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from phantomdb.core._ext.rows.result_fields import ResultFields
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.hints import RESULT, hide, lead
-from phantomdb.core.values import Type, documents_reader, in_documents
+from phantomdb.core.values import Type, in_documents
+from phantomdb.core.values.outputs import document_rows
 
 if TYPE_CHECKING:
     import pandas
@@ -77,11 +78,11 @@ class Result(ResultFields):
         return part
 
     def with_documents(self) -> Result:
-        """The result with documents in place of the texts of json, and lists in place of vectors."""
-        if (read := documents_reader(self.types)) is None:
+        """The result with the values and types that documents have: json is parsed, and a vector is a list."""
+        if (convert := document_rows(self.types)) is None:
             return self
         types = tuple(map(in_documents, self.types))
-        return Result(self.names, types, list(map(read, self._all())), None, self.tag, self.row_count)
+        return Result(self.names, types, convert.rows(self._all()), None, self.tag, self.row_count)
 
     def _next_part(self) -> bool:
         """Converts the next batch of rows; False: there are no more."""

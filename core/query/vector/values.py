@@ -152,24 +152,28 @@ def is_document(type_: Type) -> bool:
     return type_.kind in (Kind.JSON, Kind.ANY) if type_.element is None else is_document(type_.element)
 
 
+def _has_arrow_type(type_: Type) -> bool:
+    return not type_.is_primitive and type_.data_type.has_arrow_type
+
+
 def user_type(type_: Type) -> pa.DataType:
     """The type of a column that users get."""
     import pyarrow as pa
 
-    if type_.list_type is not None:
+    if _has_arrow_type(type_):
         return type_.data_type.to_arrow(pa.array([], arrow_type(type_))).type
-    if not is_document(type_) and type_.innermost.list_type is None:
+    if not is_document(type_) and not _has_arrow_type(type_.innermost):
         return arrow_type(type_)
     return pa.string() if type_.element is None else pa.list_(user_type(type_.element))
 
 
 def for_users(column: pa.Array, type_: Type) -> pa.Array:
-    """A column with documents as JSON text, and vectors as lists."""
+    """A column with documents as JSON text, and other values as their type's `to_arrow` makes them."""
     import pyarrow as pa
 
-    if type_.list_type is not None:
+    if _has_arrow_type(type_):
         return type_.data_type.to_arrow(column)
-    if not is_document(type_) and type_.innermost != JSON_TEXT and type_.innermost.list_type is None:
+    if not is_document(type_) and type_.innermost != JSON_TEXT and not _has_arrow_type(type_.innermost):
         return column
     if type_.element is not None:
         return pa.ListArray.from_arrays(

@@ -12,6 +12,7 @@ from phantomdb.core.text_search.configurations import BEFORE_MAPPINGS, UNACCENT
 from phantomdb.core.text_search.oids import CONFIGURATION_OIDS, DICTIONARY_OIDS, UNACCENT_OID
 from phantomdb.core.types import Cast, Context, DataType, Kind, Type
 from phantomdb.core.types.registry import register
+from phantomdb.core.values import TEXT
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -21,6 +22,7 @@ _OID = struct.Struct(">I")
 
 class _ShownAsText(DataType):
     storage = Kind.BYTES
+    document_type = TEXT
 
     def to_python(self, value: bytes) -> str:
         return self.format(value)
@@ -112,6 +114,7 @@ class Regconfig(_BuiltInName):
 
     name, oid, array_oid = "regconfig", 3734, 3735
     oid_by_name = CONFIGURATION_OIDS
+    document_type = TEXT
 
     def parse(self, text: str) -> str:
         if _is_oid(text):

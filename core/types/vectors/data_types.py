@@ -24,7 +24,7 @@ class _Vector(DataType):
     extension = "vector"
     storage = Kind.BYTES
     is_canonical = False  # -0 equals 0
-    list_type = array(DOUBLE)
+    list_type = document_type = array(DOUBLE)
     takes_float_arrays = True
     values: ClassVar[VectorFormat]
 
@@ -76,6 +76,8 @@ class _Vector(DataType):
 
     def to_python(self, value: bytes) -> list[float]:
         return self.values.numbers(value)
+
+    to_json = to_python
 
     def to_arrow(self, column: pa.Array) -> pa.Array:
         """Lists of float32."""

@@ -35,12 +35,13 @@ from phantomdb.core.tables.class_ranges import class_range, denied_ranges
 from phantomdb.core.tables.collections import is_exact_in_keys, with_old_times
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN
-from phantomdb.core.values import ANY, JSON, JSON_NULL, Kind, Type, Value, documents_reader
+from phantomdb.core.values import ANY, JSON, JSON_NULL, Kind, Type, Value
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.coercion import Context as CastContext
 from phantomdb.core.values.coercion import can_cast
 from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.core.values.json_text import store_in_order as json_of_document
+from phantomdb.core.values.outputs import document_rows
 from phantomdb.frontends.document import datetimes, values
 from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
@@ -198,10 +199,6 @@ class DocumentTable:
         """The document of a row, as core stores documents."""
         raise NotImplementedError
 
-    def encoded_change(self, row_key: bytes, row: Row) -> bytes:
-        """encoded() for a row of a subscription, which has documents in place of the texts of json."""
-        return self.encoded(row_key, row)
-
     def row(self, document: Document, old: Row | None) -> Sequence[Any]:
         """The values of a new row, or of one that replaces `old`."""
         raise NotImplementedError
@@ -331,22 +328,22 @@ class SqlTable(DocumentTable):
         self.names = [column.name for column in self.table.columns]
         self.has_own_id = ID in self.names
         self._key_positions = layout.key_positions
-        self._with_documents = documents_reader([column.type for column in self.table.columns])
+        self._in_documents = document_rows([column.type for column in self.table.columns])
+        self._shown = [_dated_all if _needs_dating(column.type) else _dated for column in self.table.columns]
         types = {column.name: column.type for column in self.table.columns}
         key = [] if self.has_own_id else [self.names[position] for position in self._key_positions]
         self.operands = ColumnOperands(types | {f"{ID}.{name}" if len(key) > 1 else ID: types[name] for name in key})
 
     def encoded(self, row_key: bytes, row: Row) -> bytes:
-        return self.encoded_change(row_key, row if self._with_documents is None else self._with_documents(row))
-
-    def encoded_change(self, row_key: bytes, row: Row) -> bytes:
+        if self._in_documents is not None:
+            row = self._in_documents(row, HIDDEN)
         fields: Document = {}
         cells: Sequence[object] = row
         if not self.has_own_id and all(cells[position] is not HIDDEN for position in self._key_positions):
             fields[ID] = self._identity(row_key, row)
-        for name, value in zip(self.names, cells, strict=True):
+        for name, show, value in zip(self.names, self._shown, cells, strict=True):
             if value is not HIDDEN:
-                fields[name] = _dated(value)
+                fields[name] = show(value)
         return encode_document(fields)
 
     def _identity(self, row_key: bytes, row: Row) -> object:
@@ -487,6 +484,15 @@ def _dated(value: object) -> object:
     if isinstance(value, datetime.date):
         return datetime.datetime(value.year, value.month, value.day, tzinfo=datetime.UTC)
     return value
+
+
+def _needs_dating(type_: Type) -> bool:
+    """Whether _dated() changes the elements of such an array."""
+    return type_.element is not None and (type_.innermost.is_json or type_.innermost.is_datetime)
+
+
+def _dated_all(value: object) -> object:
+    return list(map(_dated_all, value)) if isinstance(value, list) else _dated(value)
 
 
 def _equal_numbers(value: object) -> tuple[object, ...]:

@@ -46,7 +46,8 @@ from phantomdb.core.plans import plan
 from phantomdb.core.query.live.hub import ChangeStream
 from phantomdb.core.query.live.queries import LiveUpdate
 from phantomdb.core.tables.rows import HIDDEN
-from phantomdb.core.values import BIGINT, JSON, in_documents
+from phantomdb.core.values import BIGINT, JSON
+from phantomdb.core.values.outputs import stored_rows
 from phantomdb.frontends.graphql.fields.basic import rows_of, select_rows
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS
 from phantomdb.frontends.graphql.planning.calls import Origin
@@ -332,7 +333,7 @@ class _RowWriter:
         if cached_table is not table or shape is None:
             shape = ObjectShape(
                 [
-                    (name, index, WHOLE_ROW, shape_of(in_documents(column.type)), True)
+                    (name, index, WHOLE_ROW, shape_of(column.type), True)
                     for index, (name, column) in enumerate(zip(column_names(table), table.columns, strict=True))
                     if row[index] is not HIDDEN and READ not in tags_of(column.comment).omitted
                 ]
@@ -361,6 +362,7 @@ class _Changes(SubscribedField, Struct, frozen=True):
         )
         wanted = self.all if tables is None else frozenset().union(*map(self._tables, tables))
         changes = session.changes(wanted, since)
+        changes._form = stored_rows
         if begin:
             changes._begin()
         return changes

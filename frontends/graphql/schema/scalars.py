@@ -29,7 +29,6 @@ from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
-import msgspec
 from graphql import (
     FloatValueNode,
     GraphQLBoolean,
@@ -50,7 +49,6 @@ from msgspec import Struct
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.support.budgets import require_room_to_encode
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -76,7 +74,7 @@ from phantomdb.core.values import (
 )
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.json import write_json
-from phantomdb.core.values.numbers import write_float
+from phantomdb.core.values.json_outputs import encode
 from phantomdb.frontends.graphql.library import scalar_type
 
 
@@ -154,22 +152,9 @@ def _duration(value: Interval) -> str:
     return f"P{date}{'T' if clock else ''}{clock}"
 
 
-def _foreign(value: object) -> object:
-    """JSON for values that only documents have, such as ObjectIds."""
-    if value is JSON_NULL:
-        return None
-    if isinstance(value, int):  # a long
-        return int(value)
-    return value.pattern if hasattr(value, "pattern") else str(value)
-
-
-_ENCODER = msgspec.json.Encoder(enc_hook=_foreign, decimal_format="number")
-
-
 def _document(value: object) -> str:
-    require_room_to_encode(value)
     try:
-        return _ENCODER.encode(value).decode()
+        return encode(value).decode()
     except OverflowError:  # an integer of more than 64 bits
         return write_json(value)
 
@@ -246,9 +231,6 @@ _SCALARS: dict[str, Scalar] = {
     "BigInt": Scalar(_BIG_INT, BIGINT, ValueShape(json_writer.QUOTED_INTEGER)),
 }
 ALL_SCALARS = tuple(_SCALARS.values())
-_REAL = Scalar(  # with the digits that SQL shows
-    GraphQLFloat, DOUBLE, ConvertedShape(lambda value: float(write_float(value, 32)), _SCALARS["Float"].shape, True)
-)
 
 
 def scalar_of(type_: Type) -> Scalar:
@@ -259,7 +241,8 @@ def scalar_of(type_: Type) -> Scalar:
         shape = ConvertedShape(inner.data_type.to_python, shape_of(listed), True)
         return Scalar(scalar_of(listed).graphql, listed, shape)
     if inner == REAL:
-        return _REAL
+        to_json = inner.data_type.to_json  # its string for NaN becomes an error of the field
+        return Scalar(scalar.graphql, DOUBLE, ConvertedShape(lambda value: float(to_json(value)), scalar.shape, True))
     if inner == JSON_TEXT:
         return Scalar(scalar.graphql, JSON, ConvertedShape(inner.data_type.to_python, scalar.shape, True))
     if inner.needs_format and scalar.type == TEXT:

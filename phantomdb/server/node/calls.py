@@ -36,7 +36,7 @@ from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
-from phantomdb.core.values import documents_reader
+from phantomdb.core.values.outputs import document_rows
 from phantomdb.core.version import __version__
 from phantomdb.protocol.answers import (
     MESSAGE_BYTES_MAX,
@@ -523,7 +523,7 @@ class Calls(SessionCalls):
 
     def _learn(self, number: int, parameters: object, result: Result) -> None:
         """The fast path sends values as they are stored."""
-        if self._takes_json_text or documents_reader(result.types) is None:
+        if self._takes_json_text or document_rows(result.types) is None:
             self.fast.learn(number, self._by_number[number], parameters)
 
     def call_many(self, text: str, rows: list[Any], has_result: bool = False) -> Answer:

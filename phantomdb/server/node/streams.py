@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.roles import Role
+from phantomdb.core.tables.changes import key_types
 from phantomdb.core.tables.rows import HIDDEN
+from phantomdb.core.values.outputs import document_rows, python_rows_of_documents
 from phantomdb.protocol.answers import Item
 from phantomdb.protocol.types import type_to_wire
 
@@ -42,6 +44,7 @@ class Stream:
     write: Callable[[Any], Any]
     position_at: Callable[[int], Any] | None = None
     about: Any = None
+    new_about: Callable[[], Any] | None = None  # gives `about` once more when DDL has changed it, else None
 
     def item(self, timeout_s: float) -> Item:
         """A subscriber of a quiet table gets an answer without an item now and then, only for its position."""
@@ -57,21 +60,15 @@ class Stream:
         return self._answer(item)
 
     def _answer(self, item: object) -> Item:
-        return Item(None if item is None else self.write(item), self.is_closed())
+        if item is None:
+            return Item(None, self.is_closed())
+        return Item(self.write(item), self.is_closed(), None if self.new_about is None else self.new_about())
 
 
 def opened(database: Database, session: Session, kind: str, arguments: tuple[Any, ...]) -> Stream:
     """Raises InvalidArgument and the errors of the subscription."""
     if kind == "live":
-        query = session.frontend("sql").live(*arguments)
-        return Stream(
-            database,
-            query.next,
-            query.close,
-            lambda: query.is_closed,
-            _live_update,
-            about=[list(query.names), [type_to_wire(type_) for type_ in query.types]],
-        )
+        return _live(database, session, arguments)
     if kind == "graphql":
         begun = session.frontend("graphql").subscribe(*arguments)
         return Stream(
@@ -79,12 +76,14 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
         )
     if kind == "changes":
         changes = session.changes(*arguments)
+        changes._form = document_rows
         return Stream(database, changes.next, changes.close, lambda: changes.is_closed, _row_batch, int)
     if kind == "consumer":
         from phantomdb.core.consumers.stream import ConsumerStream
 
         name, tables, since = arguments
         batches = ConsumerStream(session, database, name, tables, since, None)
+        batches._form = document_rows
         return Stream(database, batches.next, batches.close, lambda: batches.is_closed, _row_batch)
     if kind == "notifications":
         return _listened(database, session, *arguments)
@@ -107,6 +106,24 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
             events.resume_token,
         )
     raise InvalidArgument(f"there is no subscription {kind!r}")
+
+
+def _live(database: Database, session: Session, arguments: tuple[Any, ...]) -> Stream:
+    query = session.frontend("sql").live(*arguments)
+    query._form = document_rows
+    told = query.names, query.types
+
+    def about() -> list[object]:
+        return [list(told[0]), [type_to_wire(type_) for type_ in told[1]]]
+
+    def new_about() -> list[object] | None:
+        nonlocal told
+        if told == (query.names, query.types):
+            return None
+        told = query.names, query.types
+        return about()
+
+    return Stream(database, query.next, query.close, lambda: query.is_closed, _live_update, None, about(), new_about)
 
 
 def _listened(database: Database, session: Session, channels: list[str], since: int | None = None) -> Stream:
@@ -162,7 +179,8 @@ def _live_update(update: LiveUpdate) -> list[object]:
 
 
 def _row_batch(batch: RowBatch | ConsumerBatch[Any]) -> list[object]:
-    """A table comes with the columns that some row of the batch shows. Beside a key alone, the others are nil."""
+    """A table comes with the columns that some row of the batch shows. Beside a key alone, the others are nil.
+    A key that the client must convert has its types in an entry of its own, under the negated id."""
     tables = {change.table.id: change.table for change in batch.changes}
     changes: list[list[object]] = [[change.table.id, change.key, change.old, change.new] for change in batch.changes]
     shown: dict[int, Sequence[int]] = {number: range(len(table.columns)) for number, table in tables.items()}
@@ -172,18 +190,14 @@ def _row_batch(batch: RowBatch | ConsumerBatch[Any]) -> list[object]:
             shown[number] = [at for at in shown[number] if any(row[at] is not HIDDEN for row in rows)]
             for change in [change for change in changes if change[0] == number]:
                 change[2:] = [_shown(row, shown[number]) for row in change[2:]]
-    return [
-        batch.timestamp,
-        [
-            [
-                number,
-                table.name,
-                [[table.columns[at].name, type_to_wire(table.columns[at].type)] for at in shown[number]],
-            ]
-            for number, table in tables.items()
-        ],
-        changes,
+    described = [
+        [number, table.name, [[table.columns[at].name, type_to_wire(table.columns[at].type)] for at in shown[number]]]
+        for number, table in tables.items()
     ]
+    for number, table in tables.items():
+        if python_rows_of_documents(types := key_types(table)) is not None:
+            described.append([-number, table.name, [["", type_to_wire(type_)] for type_ in types]])
+    return [batch.timestamp, described, changes]
 
 
 def _shown(row: Any, positions: Sequence[int]) -> list[object] | None:

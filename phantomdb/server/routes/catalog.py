@@ -16,8 +16,8 @@ from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.indexes.searchable import searchables
 from phantomdb.core.query.planning.counts import row_count
+from phantomdb.core.values.json_outputs import encode
 from phantomdb.server.routes.databases import TARGET
-from phantomdb.server.routes.json_values import encode
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 if TYPE_CHECKING:

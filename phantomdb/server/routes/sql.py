@@ -18,8 +18,11 @@ from starlette.responses import Response
 
 from phantomdb.core.errors.statements import InvalidTransactionState
 from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.values import Type
+from phantomdb.core.values.casts import writer
+from phantomdb.core.values.json_outputs import encode, json_converter
+from phantomdb.core.values.outputs import Converter, row_converter
 from phantomdb.server.routes.databases import TARGET
-from phantomdb.server.routes.json_values import converted, encode
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
 from phantomdb.server.routes.streams import FILE_FORMATS, Pieces, streamed, wanted, write_rows
@@ -120,6 +123,10 @@ def _run(session: Session, body: Statement, is_alone: bool, use: Callable[[RowSt
     return result
 
 
+def _converter(type_: Type, body: Statement) -> Converter | None:
+    return writer(type_) if body.json_text and type_.is_json else json_converter(type_)
+
+
 def _paged(body: Statement) -> Callable[[Session, Pages, Callable[[bytes], None]], bytes]:
     def work(session: Session, pages: Pages, give: Callable[[bytes], None]) -> bytes:
         started = time.perf_counter()
@@ -128,10 +135,11 @@ def _paged(body: Statement) -> Callable[[Session, Pages, Callable[[bytes], None]
             nonlocal started
             notices = session.frontend("sql").notices
             columns = [Column(name, str(type_)) for name, type_ in zip(rows.names, rows.types, strict=True)]
+            convert = row_converter([_converter(type_, body) for type_ in rows.types])
             number, ahead = 1, rows.fetchmany(1) if columns else []
             while True:
                 texts, count, ahead = pages.fill(
-                    rows.fetchmany, ahead, lambda some: encode(converted(rows.types, some, as_json_text=body.json_text))
+                    rows.fetchmany, ahead, lambda some: encode(some if convert is None else convert.rows(some))
                 )
                 page = encode(
                     {

@@ -20,8 +20,8 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.files.export import write as transfer
 from phantomdb.core.files.files import FileFormat
 from phantomdb.core.query.result.portions import portions
+from phantomdb.core.values.json_outputs import json_lines
 from phantomdb.server.failures import NotAcceptable, code_of
-from phantomdb.server.routes.json_values import lines
 from phantomdb.server.routes.operations import Call
 from phantomdb.server.service import Flow, left
 
@@ -87,7 +87,7 @@ class Pieces(io.RawIOBase):
 def write_rows(rows: RowStream, file: Pieces, media_type: str) -> None:
     if (file_format := FILE_FORMATS[media_type]) is None:
         for batch in portions(rows.fetchmany, BATCH_ROWS):
-            file.write(lines(rows.names, rows.types, batch))
+            file.write(json_lines(rows.names, rows.types, batch))
     elif rows.names:
         transfer(rows, cast("IO[bytes]", file), file_format)
 

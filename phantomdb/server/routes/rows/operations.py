@@ -17,8 +17,8 @@ from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.errors.statements import InsufficientPrivilege, UndefinedTable
 from phantomdb.core.files.names import Name, as_collection, find
 from phantomdb.core.python_functions.context import run_until_committed
+from phantomdb.core.values.json_outputs import encode
 from phantomdb.server.routes.document_files import MEDIA_TYPES
-from phantomdb.server.routes.json_values import encode
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import page_bytes_max
 from phantomdb.server.routes.rows.collections import CollectionRows
