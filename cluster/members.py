@@ -19,7 +19,7 @@ from msgspec import Struct
 N = TypeVar("N", int, float)
 
 MEMBERS_MAX = 64  # voters, outgoing and learners together
-FORMAT = 5  # the newest format of data between nodes that this version reads
+FORMAT = 6  # the newest format of data between nodes that this version reads
 OLDEST_PEER_FORMAT = 5  # that another node must read; that of 0.4.0
 FORMAT_OF_GROUPS = 2  # the first format with sharded tables, and with the frames of frames.py
 FORMAT_OF_TYPES = 3  # the first in which the folders of the nodes have format 5
@@ -27,6 +27,7 @@ FORMAT_OF_DEFINITIONS = 4  # ... format 6
 FORMAT_OF_CLAIMS = 4  # the first in which a leader spares the temporary tables and advisory locks that nodes claim
 FORMAT_OF_DEMOTION = 4  # the first in which an outgoing voter may be a learner
 FORMAT_OF_LARGE_VALUES = 5  # ... format 7
+FORMAT_OF_BACKLOGS = 6  # ... format 8
 SERIAL_STEP = 1_000_000
 
 

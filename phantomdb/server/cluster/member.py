@@ -53,6 +53,7 @@ from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
 from phantomdb.core.query.fragments.answering import fragments_of
 from phantomdb.core.storage.limits import (
+    FORMAT_OF_BACKLOGS,
     FORMAT_OF_DEFINITIONS,
     FORMAT_OF_LARGE_VALUES,
     FORMAT_OF_ROLES,
@@ -400,6 +401,8 @@ class Member(MemberView):
     def allowed_format(self) -> int:
         """The newest format of a folder that all nodes read, by the format that the cluster has finalized."""
         used = self.node.raft.members.format
+        if used >= formats.FORMAT_OF_BACKLOGS:
+            return FORMAT_OF_BACKLOGS
         if used >= formats.FORMAT_OF_LARGE_VALUES:
             return FORMAT_OF_LARGE_VALUES
         if used >= formats.FORMAT_OF_DEFINITIONS:

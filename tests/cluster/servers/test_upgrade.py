@@ -345,9 +345,9 @@ def test_large_values_leave_their_rows_only_after_finalize(tmp_path: Path, stack
         db.sql("TRUNCATE early, late, plain")
     change_through_each()
     formats = [tmp_path / str(number) / "FORMAT" for number in servers]
-    assert not any(path.read_text().startswith("7") for path in formats)
+    assert not any(path.read_text().startswith(("7", "8")) for path in formats)
     eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
-    eventually(lambda: all(path.read_text().startswith("7") for path in formats))
+    eventually(lambda: all(path.read_text().startswith("8") for path in formats))
     change_through_each()
     with phantomdb.connect(url) as db:
         db.sql("COMMENT ON TABLE early IS 'files'")

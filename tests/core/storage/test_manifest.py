@@ -598,8 +598,8 @@ def test_unreadable_marker_files_are_named(name: str, text: bytes, error: type[P
 
 def test_a_newer_format_is_named_and_never_overwritten() -> None:
     _, files = new_disk()
-    rewrite(files, f"{FOLDER}/FORMAT", b"8\n")
-    with pytest.raises(NewerFormat, match=f"format 8, this PhantomDB reads up to {limits.FORMAT_VERSION}"):
+    rewrite(files, f"{FOLDER}/FORMAT", b"99\n")
+    with pytest.raises(NewerFormat, match=f"format 99, this PhantomDB reads up to {limits.FORMAT_VERSION}"):
         create(files)
 
 
