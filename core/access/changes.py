@@ -29,7 +29,7 @@ from phantomdb.core.errors.statements import InsufficientPrivilege, QueryError
 from phantomdb.core.query.live.hub import ChangeStream
 from phantomdb.core.storage.timestamps import moment_of
 from phantomdb.core.storage.transactions import KeyTransaction
-from phantomdb.core.tables.changes import RowBatch, RowChange
+from phantomdb.core.tables.changes import RowBatch, RowChange, TransientChange
 from phantomdb.core.tables.rows import HIDDEN, RowTransaction
 
 if TYPE_CHECKING:
@@ -242,7 +242,8 @@ class _Commit:
             readable = (one not in withheld and self._rights.may("select", today, one) for one in _key_columns(then))
             if not all(readable):  # the commit that has replaced this key delivers all rows anew
                 return None
-        old = change.old if self._is_visible(today, then, change.old, self._timestamp - 1) else None
+        old_ts = self._timestamp - (type(change) is not TransientChange)  # whoever gets its insert gets its delete
+        old = change.old if self._is_visible(today, then, change.old, old_ts) else None
         new = change.new if self._is_visible(today, then, change.new, self._timestamp) else None
         if old is not None and new is None and change.new is not None:
             old = cast(

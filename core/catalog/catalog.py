@@ -109,6 +109,7 @@ class Catalog:
         "_operators",
         "_scopes",
         "_users",
+        "followed",
         "mentions",
         "new_id",
         "newer_rights",
@@ -126,6 +127,7 @@ class Catalog:
         self._listed: dict[int, list[CatalogObject]] = {}  # the databases, roles and schemas, by scope; likewise
         self.rights: dict[object, Any] = {}  # by role: core/access/rights.py
         self.newer_rights: NewerRights | None = None
+        self.followed: Mapping[int, frozenset[str] | None] = {}  # by consumers: core/storage/consumers.py
         # Those of relations (True) and of other objects. All catalogs that are derived from this one share them.
         self.mentions: dict[bool, Mentions] = {}
         items = list(objects)
@@ -236,6 +238,13 @@ class Catalog:
         """The id of the database that an object belongs to; 0 for a role or a database."""
         scope = self.objects.get(scope_of(item))
         return 0 if scope is None else scope.database if isinstance(scope, Schema) else scope.id
+
+    def is_followed(self, number: int) -> bool:
+        """Whether that is a table with a name that some consumer of its database follows."""
+        if not self.followed or not isinstance(table := self.objects.get(number), Table):
+            return False
+        names = self.followed.get(self.database_of(table), ())
+        return names is None or table.name in names
 
     def id_within(self, database: str, number: int) -> int:
         """Returns the id, or 0 if its object belongs to another database. Roles and databases belong to all."""
@@ -487,6 +496,12 @@ class Catalog:
         """A copy without the object; objects that used it stay unchanged."""
         return self._changed(number, None)
 
+    def with_followed(self, followed: Mapping[int, frozenset[str] | None]) -> Catalog:
+        """A copy whose consumers follow other names. Its new version makes the writers of all nodes notice."""
+        after = self.with_object(self.databases()[0])
+        after.followed = followed
+        return after
+
     def with_ids_of(self, new_id: Callable[[], int]) -> Catalog:
         """Returns this catalog for a copy of the database, which counts its own ids."""
         same = copy(self)
@@ -497,7 +512,7 @@ class Catalog:
         old = self.objects.get(number)
         after = Catalog.__new__(Catalog)
         after.new_id, after.rights = self.new_id, {}
-        after.mentions, after.newer_rights = self.mentions, self.newer_rights
+        after.mentions, after.newer_rights, after.followed = self.mentions, self.newer_rights, self.followed
         after._has_roles = self._has_roles or isinstance(item, RoleDefinition)
         after._operators = self._operators
         if isinstance(item or old, Operator):

@@ -35,6 +35,7 @@ from phantomdb.core.catalog.catalog import IMPLIED, Catalog, changed_keys, chang
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.keys import (
     CATALOG_PREFIX,
+    CONSUMERS,
     DROPPED_USERS,
     MEANINGS,
     OBJECTS,
@@ -72,6 +73,7 @@ from phantomdb.core.catalog.resolved import Resolved
 from phantomdb.core.catalog.resolved.holders import holders, with_holders
 from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTooOld
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
+from phantomdb.core.storage.consumers import followed_names
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_VERSION
 from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.core.support.bounded import Bounded
@@ -133,9 +135,11 @@ def load(reader: Reader, new_id: Callable[[], int], decoded: dict[bytes, object]
             defaults = database.default_grants + apart.default_grants
             objects[database.id] = replace(database, default_grants=defaults, usages=apart.usages)
     try:
-        return Catalog(objects.values(), load_version(reader), new_id)
+        catalog = Catalog(objects.values(), load_version(reader), new_id)
     except QueryError as error:  # a name that occurs twice
         raise CorruptionError(f"the catalog contradicts itself: {error}") from error
+    catalog.followed = followed_names(reader.scan(CONSUMERS, after(CONSUMERS)))
+    return catalog
 
 
 def save(

@@ -6,8 +6,10 @@ replication slot does in PostgreSQL. It belongs to the role that has created it,
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
@@ -25,7 +27,7 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
 )
 from phantomdb.core.roles import Role
-from phantomdb.core.storage.consumers import END_KEY, FIRST_KEY, PREFIX, Consumer, decode, encode
+from phantomdb.core.storage.consumers import END_KEY, FIRST_KEY, PREFIX, Consumer, decode, encode, followed_names
 from phantomdb.core.storage.timestamps import moment_of
 
 if TYPE_CHECKING:
@@ -48,9 +50,15 @@ def position_of(session: SessionState, rows: RowTransaction, name: str) -> int |
     return None if consumer is None else consumer.position
 
 
-def create(session: SessionState, rows: RowTransaction, name: str, since: int | None = None) -> int:
+def create(
+    session: SessionState,
+    rows: RowTransaction,
+    name: str,
+    since: int | None = None,
+    tables: Iterable[str] | None = None,
+) -> int:
     """Returns the position of the consumer. If there is none, it is created at `since`, or at the transaction's
-    snapshot. Raises FeedLost if the feed does not reach back to `since`."""
+    snapshot, and follows the `tables`. Raises FeedLost if the feed does not reach back to `since`."""
     key, consumer = _find(session, rows, name)
     if consumer is not None:
         return consumer.position
@@ -71,8 +79,37 @@ def create(session: SessionState, rows: RowTransaction, name: str, since: int | 
             KeySpace(store.engine, PREFIX).snapshot_at(since).close()
         except SnapshotTooOld:
             raise FeedLost from None
-    keys.put(key, encode(Consumer(since, _owner(session, rows))))
+    keys.put(key, encode(Consumer(since, _owner(session, rows), _plain_names(tables))))
+    _tell_writers(session, rows)
     return since
+
+
+def follow(session: SessionState, rows: RowTransaction, name: str, tables: Iterable[str] | None) -> None:
+    """Adds to the tables of a consumer, whose writers then record the order of their changes. A consumer that has
+    followed any table, as after pg_create_consumer(), follows only these from now on."""
+    key, consumer = _existing(session, rows, name)
+    names = _plain_names(None if tables is None else [*tables, *(consumer.tables or ())])
+    if names != consumer.tables:
+        _keys_to_write(session, rows).put(key, encode(replace(consumer, tables=names)))
+        _tell_writers(session, rows)
+
+
+def _plain_names(tables: Iterable[str] | None) -> tuple[str, ...] | None:
+    """A name stands for all schemas, since the search path may change."""
+    return None if tables is None else tuple(sorted({name.rpartition(".")[2] for name in tables}))
+
+
+def _tell_writers(session: SessionState, rows: RowTransaction) -> None:
+    """Renews the catalog if the consumers now follow other names. Writers learn them there, at no cost of their own."""
+    catalogs, core = session.engine.tables.catalogs, rows.transaction.core
+    tracks_reads = core.track_reads(False)  # the acknowledgements of other consumers are no conflict
+    try:
+        followed = followed_names(TransactionKeySpace(core, PREFIX).scan(FIRST_KEY, END_KEY))
+    finally:
+        core.track_reads(tracks_reads)
+    if (stored := catalogs.at(rows.transaction)).followed != followed:
+        catalogs.change(rows.transaction, stored.with_followed(followed))
+        rows.catalog = session.transaction_state.caught_up(rows, rows.catalog)
 
 
 def acknowledge(session: SessionState, rows: RowTransaction, name: str, timestamp: int, database: str = "") -> None:
@@ -87,12 +124,13 @@ def acknowledge(session: SessionState, rows: RowTransaction, name: str, timestam
         )
     if timestamp > session.engine.store.now():
         raise InvalidParameterValue(f"no commit has the timestamp {timestamp} yet; acknowledge that of a batch")
-    _keys_to_write(session, rows).put(key, encode(Consumer(timestamp, consumer.owner)))
+    _keys_to_write(session, rows).put(key, encode(replace(consumer, position=timestamp)))
 
 
 def drop(session: SessionState, rows: RowTransaction, name: str) -> None:
     key, _ = _existing(session, rows, name)
     _keys_to_write(session, rows).delete(key)
+    _tell_writers(session, rows)
 
 
 def listed(session: SessionState, rows: RowTransaction) -> Iterator[dict[str, object]]:

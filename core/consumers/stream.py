@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from phantomdb.core.consumers import positions
 from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
 from phantomdb.core.consumers.tables import NamedTables
-from phantomdb.core.errors import ConsumerLost, FeedLost, SnapshotTooOld
-from phantomdb.core.storage.timestamps import LOGICAL_BITS
+from phantomdb.core.errors import ConsumerLost, DiskFull, FeedLost, ReadOnlyDatabase, SnapshotTooOld
+from phantomdb.core.errors.statements import ReadOnlyTransaction
+from phantomdb.core.storage.timestamps import LOGICAL_BITS, clock_ts
 from phantomdb.core.tables.changes import RowBatch, RowChange, converted
 from phantomdb.core.tables.subscription import Subscription
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 R = TypeVar("R")
 EMPTY_BATCH_MS = 10_000  # of commits that do not concern a consumer, after which it gets a batch to acknowledge
+CANNOT_WRITE = DiskFull, ReadOnlyDatabase, ReadOnlyTransaction
 PORTION_BYTES = 32 << 20  # of missed commits that are read at a time; each portion costs a pass over the newer files
 
 
@@ -57,16 +59,24 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
                     if not stored:
                         raise FeedLost("the database was restored without its past")
                     self._begin(tables, stored)
+                with self._closing_on_error(), suppress(*CANNOT_WRITE):  # the next subscription tries again
+                    session.run_statement(partial(positions.follow, session, name=self._name, tables=tables))
                 return
             start = session.engine.store.now() if since is None else since
             self._begin(tables, start)
-            try:
-                if session.run_statement(partial(positions.create, session, name=self._name, since=start)) == start:
+            create = partial(positions.create, session, name=self._name, since=start, tables=tables)
+            with self._closing_on_error():
+                if session.run_statement(create) == start:
                     return
-            except BaseException:
-                self._changes.close()
-                raise
             self._changes.close()  # another process has just created it
+
+    @contextmanager
+    def _closing_on_error(self) -> Iterator[None]:
+        try:
+            yield
+        except BaseException:
+            self._changes.close()
+            raise
 
     def _begin(self, tables: list[str] | None, position: int) -> None:
         try:
@@ -79,6 +89,7 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
     def _subscribe(self, since: int) -> None:
         changes = self._session.changes(None if self._tables is None else self._tables.ids.values(), since)
         changes._portion_bytes, changes._on_ready = PORTION_BYTES, self._wake
+        changes._has_transients = True
         self._changes: ChangeStream = changes
 
     @contextmanager
@@ -88,7 +99,7 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
         except FeedLost as error:
             cause = str(error).partition(";")[0]  # without the advice, which is for other streams
             if str(error) == FeedLost.advice:
-                cause = "it has lagged beyond consumer_lag_bytes, the disk ran low, or the database was restored"
+                cause = "it has lagged beyond consumer_lag_bytes, or the database was restored without its past"
             raise ConsumerLost(
                 f'consumer "{self._name}" cannot go on: {cause}; drop it with pg_drop_consumer(), subscribe again, and'
                 " read its tables for what it has missed"
@@ -105,12 +116,20 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
                 self.close()
             raise
         if batch is None:
-            if self._changes.is_closed or reached_ts - self._delivered_ts < EMPTY_BATCH_MS << LOGICAL_BITS:
+            if self._changes.is_closed or not self._should_move_to(reached_ts):
                 return None
             batch = RowBatch(reached_ts, ())
         self._delivered_ts = batch.timestamp
         changes = converted(batch, self._form).changes
         return ConsumerBatch(batch.timestamp, changes, self._name, self._session.name, self._source)
+
+    def _should_move_to(self, reached_ts: int) -> bool:
+        """Whether a batch without changes is due. On a full disk the clock decides: no later commit will come until the
+        consumer has passed the one that removes data."""
+        due_ts = self._delivered_ts + (EMPTY_BATCH_MS << LOGICAL_BITS)
+        if reached_ts >= due_ts:
+            return True
+        return reached_ts > self._delivered_ts and clock_ts() >= due_ts and self._hub.tables.store.is_disk_full
 
     def _next_commit(self, reached_ts: int) -> RowBatch | None:
         while True:

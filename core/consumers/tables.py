@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.errors import FeedLost
-from phantomdb.core.errors.statements import UndefinedTable
+from phantomdb.core.errors.statements import UndefinedTable, WrongObjectType
 from phantomdb.core.storage.feed import MOST_BATCH_BYTES
 from phantomdb.core.tables.changes import CHANGE_BYTES, RowChange
 
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 
 
 class NamedTables:
-    """`ids` has the table of each name, at a timestamp that begins as `since`. Raises UndefinedTable for a name that no
-    table has then or now. All methods may raise SnapshotTooOld."""
+    """`ids` has the table of each name, at a timestamp that begins as `since`. Raises UndefinedTable or WrongObjectType
+    for a name that no table has then or now. All methods may raise SnapshotTooOld."""
 
     def __init__(self, session: Session, names: Iterable[str], since: int) -> None:
         self._engine, self._database, self._path = session.engine, session.name, session.search_path
@@ -54,7 +54,7 @@ class NamedTables:
                 for key, record in snapshot.scan(*layout.range()):
                     if (size := size + CHANGE_BYTES + len(record)) > MOST_BATCH_BYTES:
                         raise FeedLost(f'the table that has got the name "{table.name}" is too large for a batch')
-                    row = layout.decode(key, record)
+                    row = layout.decode(key, record, snapshot)
                     yield RowChange(table, layout.key_values(key, row), None, row)
 
     def _commits(self, after_ts: int, first: bytes | None, until_ts: int, last: bytes | None) -> Iterator[int]:
@@ -76,6 +76,6 @@ class NamedTables:
     def _ids_at(self, timestamp: int) -> dict[str, int]:
         ids = {}
         for name in self._names:
-            with suppress(UndefinedTable):
+            with suppress(UndefinedTable, WrongObjectType):
                 (ids[name],) = self._engine.table_ids([name], self._database, self._path, timestamp)
         return ids

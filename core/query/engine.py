@@ -14,11 +14,11 @@ from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
 from weakref import WeakMethod
 
-from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table
+from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table, View
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.context import StatementContext
 from phantomdb.core.errors import DatabaseClosed, PhantomError
-from phantomdb.core.errors.statements import UndefinedTable
+from phantomdb.core.errors.statements import UndefinedTable, WrongObjectType
 from phantomdb.core.memory import account
 from phantomdb.core.storage.file_names import COLUMN_COPIES
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_TYPES
@@ -309,15 +309,21 @@ class QueryEngine:
         search_path: Collection[str] = (DEFAULT_SCHEMA,),
         as_of: int = 0,
     ) -> list[int]:
-        """The ids of permanent tables, each named "table" or "schema.table". May raise UndefinedTable."""
+        """The ids of permanent tables, each named "table" or "schema.table". Raises UndefinedTable, and
+        WrongObjectType for a partition, a view or a sequence."""
         catalog = self.tables.catalogs.as_of(as_of)
-        ids = []
+        home, ids = catalog.database(database), []
         for name in names:
             schema, _, plain = name.rpartition(".")
-            found = (catalog.find_table(database, place, plain) for place in ((schema,) if schema else search_path))
-            if (table := next((table for table in found if table is not None), None)) is None:
+            schemas = (home and catalog.schema(home.id, place) for place in ((schema,) if schema else search_path))
+            if (found := catalog.find([one.id for one in schemas if one], plain)) is None:
                 raise UndefinedTable(f'relation "{name}" does not exist')
-            ids.append(table.id)
+            if not isinstance(found, Table):
+                if isinstance(found, View) and found.partition is not None:
+                    whole = catalog.table(found.partition.root).name
+                    raise WrongObjectType(f'"{name}" is a partition, and cannot be followed alone; follow "{whole}"')
+                raise WrongObjectType(f'"{name}" is not a table, and only the changes of tables can be followed')
+            ids.append(found.id)
         return ids
 
     def close(self) -> None:

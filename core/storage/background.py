@@ -95,6 +95,8 @@ class Background:
         self._resting_segment = 0  # of the log: the short one that the last rest began
         self._flush_mutex = threading.Lock()
         self._seen: deque[tuple[float, int]] = deque()  # (time, newest commit at that time); store.mutex
+        self._kept_versions = consumers.KeptVersions()
+        self._earlier_positions: list[int] = []
         # Those of consumers, as last read. Until then, any version may be needed.
         self._positions = [store.tree.gc_floor_ts or 1]
         self._busy: set[int] = set()  # numbers of tables being compacted; store.mutex
@@ -272,7 +274,9 @@ class Background:
                 self._seen.popleft()
             seen_s, old_ts = self._seen[0]
         old_ts = old_ts if seen_s <= now - retention_s else 0
-        kept_ts = self._kept_position(self.consumer_positions())
+        kept = self._kept_positions(sorted([*self.consumer_positions(), *self._earlier_positions]))
+        tables = list(self.store.tree.tables()) if kept else []
+        kept_ts = self._kept_versions.oldest(kept, tables, self.options.consumer_lag_bytes)
         kept_ts = limits.MAX_U64 if kept_ts is None else kept_ts
         return self.control.collectable(round(retention_s * 1000), old_ts, self._now_ms(), kept_ts)
 
@@ -281,30 +285,48 @@ class Background:
         with self.store.mutex:
             with contextlib.suppress(PhantomError):
                 self._positions = self.store.consumer_positions()
+                self._earlier_positions = self._positions_at_horizon()
             return self._positions
 
-    def _kept_position(self, positions: list[int]) -> int | None:
-        """The position after which all versions stay. They never take more than the disk has left."""
-        if not positions or self.reserve.is_low:
-            return None
-        bytes_max = min(self.options.consumer_lag_bytes, self.reserve.free_bytes)
-        return consumers.kept_position(positions, list(self.store.tree.tables()), self.control.gc_floor_ts(), bytes_max)
+    def _positions_at_horizon(self) -> list[int]:
+        """A copy as of any time in the retention window has the consumers of that time, which need their backlog."""
+        horizon_ts = max(self._now_ms() - round(self.options.retention_s * 1000), 0) << LOGICAL_BITS
+        as_of = max(horizon_ts, self.control.gc_floor_ts(), 1)
+        is_own = self._positions and self.store.told_positions is None and self.options.retention_s
+        return (
+            consumers.stored_positions(self.engine, as_of) if is_own and as_of < self.engine.visible_timestamp else []
+        )
+
+    def _kept_positions(self, positions: list[int]) -> list[int]:
+        """Those whose versions are still there."""
+        floor_ts = max(self.control.gc_floor_ts(), 1)
+        return [position for position in positions if position >= floor_ts]
+
+    def _measure_kept(self, *, always: bool = False) -> None:
+        """Reads tables to learn how much space the consumers hold; unless `always`, only if that may be too much."""
+        with self.store.mutex:
+            if not (kept := self._kept_positions(self.consumer_positions())):
+                return
+            tables, handles = list(self.store.tree.tables()), dict(self.store.handles)
+        if always or consumers.may_exceed(tables, kept[0], self.options.consumer_lag_bytes):
+            with contextlib.suppress(StorageError, CorruptionError):  # whoever needs the table reports its damage
+                self._kept_versions.measure(tables, handles, kept[0], self.control.gc_floor_ts())
 
     def _consumer_statistics(self) -> dict[str, int | float]:
-        newest_ts = self.engine.visible_timestamp
-        positions, floor_ts = self.consumer_positions(), self.control.gc_floor_ts()
-        kept = [position for position in positions if position >= max(floor_ts, 1)]
+        self._measure_kept(always=True)
+        newest_ts, positions = self.engine.visible_timestamp, self.consumer_positions()
+        kept = self._kept_positions(positions)
         return {
             "consumers": len(positions),
             "consumers_lost": len(positions) - len(kept),
             "consumer_lag_s": max(0, newest_ts - kept[0] >> LOGICAL_BITS) / 1000 if kept else 0.0,
-            "consumer_lag_bytes": consumers.kept_bytes(self.store.tree.tables(), kept[0], positions[0]) if kept else 0,
+            "consumer_lag_bytes": self._kept_versions.size(self.store.tree.tables(), kept[0]) if kept else 0,
         }
 
     def _now_ms(self) -> int:
         """Returns the time by which versions expire. A node that does not know its cluster's time yet knows only that
-        its newest commit has happened."""
-        if self.store.replica is not None and not clock.follows_cluster():
+        its newest commit has happened, and so does a restore that replays commits."""
+        if self.store.is_being_built or (self.store.replica is not None and not clock.follows_cluster()):
             return min(self.engine.visible_timestamp >> LOGICAL_BITS, clock.unix_ns() // 1_000_000) or 1
         return clock.unix_ns() // 1_000_000
 
@@ -478,6 +500,7 @@ class Background:
                 self.store.value_file_holds -= 1
 
     def _merge(self, job: Compaction, emptied: frozenset[int]) -> None:
+        self._measure_kept()
         snapshots, horizon = self._collectable()
         collect = self._value_files_to_collect() | emptied
         if collect and max(collect) >= self._values_ended_below:  # or values would be copied into their own file

@@ -16,10 +16,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import groupby
-from operator import attrgetter
+from operator import attrgetter, itemgetter
 from typing import TYPE_CHECKING, NamedTuple, cast
 
 from phantomdb.core._ext.rows.large_values.reading import tag_count
+from phantomdb.core._ext.rows.write_order import read_marks
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY, id_prefix
@@ -30,6 +31,7 @@ from phantomdb.core.storage.feed import Batch, Feed, batches_of, open_feed
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.old_rows import OldRows
 from phantomdb.core.tables.rows import HIDDEN, TableStore
+from phantomdb.core.tables.write_order import history_of
 from phantomdb.core.values import Type, Value
 from phantomdb.core.values.outputs import Form
 
@@ -64,9 +66,16 @@ class RowChange(NamedTuple):
         )
 
 
+class TransientChange(RowChange):
+    """The insert or the delete of a row that was there only within its transaction. Only consumers get these."""
+
+    __slots__ = ()
+
+
 class RowBatch(NamedTuple):
-    """The changes of one commit. Each row appears once, with its final state, at the position of its first change;
-    changes read from versions that the log no longer has come in key order. `timestamp` is the token to resume from."""
+    """The changes of one commit. Each row appears once, with its final state, at the position of its first change.
+    In a table that no consumer follows, that order is known only to the log of one store, and is otherwise that of the
+    keys. `timestamp` is the token to resume from."""
 
     timestamp: int
     changes: tuple[RowChange, ...]
@@ -240,12 +249,44 @@ class RowDecoder:
             changes[key] = RowChange(table, layout.key_values(key, new or old), old, new)
         if moved:
             changes = self._by_primary_key(changes, moved, batch.timestamp)
+        is_followed = len(batch.changes) > 1 and (self._catalog.followed or older.followed)
+        ordered = self._in_write_order(changes, batch, older) if is_followed else changes.values()
         if before is None:
-            return tuple(changes.values())
+            return tuple(ordered)
         if self._old_rows is not None:
             self._old_rows.note(batch.changes)
         before.close()  # inserted and deleted by one commit: never visible
-        return tuple([change for change in changes.values() if change.key is None or change[2:] != (None, None)])
+        return tuple([change for change in ordered if change.key is None or change[2:] != (None, None)])
+
+    def _in_write_order(self, changes: dict[bytes, RowChange], batch: Batch, older: Catalog) -> list[RowChange]:
+        """Sorts the changes of followed tables by their marks (write_order.py). All others keep their places."""
+        tables = {change.table.id: change.table for change in changes.values()}
+        followed = {number for number in tables if self._catalog.is_followed(number) or older.is_followed(number)}
+        marks: dict[bytes, list[tuple[int, bytes, bytes]]] = {}
+        for key, found in read_marks(batch.changes).items():
+            if (number := int.from_bytes(key[:ID_BYTES], "big")) in followed:
+                row_key = self._tables.layouts.of(tables[number]).without_shard_prefix(key)
+                marks.setdefault(row_key, []).extend([(sequence, key, piece) for sequence, piece in found])
+        placed: list[tuple[int, bytes, RowChange]] = []
+        for key, change in changes.items():
+            if key in marks:
+                is_new = self._before is not None and change.old is None and key[:ID_BYTES] not in changes
+                placed += [(at, key, one) for at, one in self._steps(change, marks[key], is_new=is_new)]
+            elif change.table.id in followed:
+                placed.append((0, key, change))
+        rest = map(itemgetter(2), sorted(placed, key=itemgetter(0, 1)))
+        return [*[next(rest) if change.table.id in followed else change for change in changes.values()], *rest]
+
+    def _steps(
+        self, change: RowChange, marks: list[tuple[int, bytes, bytes]], *, is_new: bool
+    ) -> Iterator[tuple[int, RowChange]]:
+        """The changes of one row, each after its position. Only a row that `is_new` may have been there in between."""
+        history, layout = history_of(marks), self._tables.layouts.of(change.table)
+        for inserted_at, deleted_at, key, record in history.transients if is_new else ():
+            values = layout.key_values(key, row := layout.decode(key, record))
+            yield inserted_at, TransientChange(change.table, values, None, row)
+            yield deleted_at, TransientChange(change.table, values, row, None)
+        yield history.last_at if is_new else history.first_at, change
 
     def _with_large_values(self, layout: TableLayout, key: bytes, record: bytes | None, timestamp: int) -> Row | None:
         """A commit lacks the large values that it has not changed, so they are read as of its timestamp."""

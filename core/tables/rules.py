@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
-from functools import cached_property
+from functools import cache, cached_property
 from typing import TYPE_CHECKING, cast
 
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
@@ -116,6 +116,8 @@ class TableRules(RowRules):
             self._placed,
             layouts.counts_of(catalog, self.table),
         )
+        if fires_triggers and catalog.is_followed(table):
+            self.is_followed = cache(catalog.is_followed)
 
     @cached_property
     def shard_defaults(self) -> list[tuple[int, RowExpression]]:

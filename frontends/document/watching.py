@@ -1,7 +1,7 @@
 """watch(): the change feed as PyMongo's change events.
 
 One commit is a batch of changes, one for each document. Each becomes an event with a token, which is the commit
-timestamp and the position in the batch; another stream can continue just after it:
+timestamp, the position in the batch and a checksum of the keys up to there; another stream can continue just after it:
 
     {"_id": {"_data": token}, "operationType": "update", "ns": ..., "documentKey": {"_id": 1}, "updateDescription": ...}
 
@@ -15,6 +15,9 @@ import time
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from hashlib import blake2b
+from itertools import accumulate
+from operator import xor
 from typing import TYPE_CHECKING, Any, Self
 
 from bson import Timestamp
@@ -74,7 +77,7 @@ class ChangeStream:
         self._gives_new, self._gives_old = full_document in _WHEN_THERE, full_document_before_change in _WHEN_THERE
         self._await_s = AWAIT_S if max_await_time_ms is None else max_await_time_ms / 1000
         self._events: deque[tuple[Document, Mapping[str, Any]]] = deque()
-        since, self._behind = None, (0, 0)  # (timestamp, position) of the last event seen
+        since, self._behind = None, (0, 0, 0)  # the token of the last event seen
         if token is not None:
             self._behind = _read_token(token)
             since = self._behind[0] - (self._behind[1] < _WHOLE)
@@ -83,8 +86,6 @@ class ChangeStream:
         self._table = table
         self._rows = session.changes(None if table is None else {table}, since, has_definitions=name is not None)
         self._rows._form = stored_rows
-        # Otherwise the changes of the commit may have another order than when their positions were counted.
-        self._positions_hold = since is not None and self._engine.store.feed_start()[0] <= since
         self._token: Mapping[str, Any] = token or _token(self._rows._token, _WHOLE)
 
     @property
@@ -140,12 +141,16 @@ class ChangeStream:
 
     def _take(self, batch: RowBatch) -> None:
         count, seen, is_dropped = len(batch.changes), 0, False
-        if batch.timestamp == self._behind[0] and (self._behind[1] >= count or self._positions_hold):
-            seen = self._behind[1]  # else all events come again: twice is better than never
+        sums = _checksums(batch.changes[:-1])
+        if batch.timestamp == self._behind[0] and sums[self._behind[1] :][:1] == [self._behind[2]]:
+            seen = self._behind[1]  # else the commit has another order now, and all its events come again
         for position, change in enumerate(batch.changes, 1):
             where = self._where(batch.timestamp, change.table)
             if position > seen and where is not None:
-                self._add(batch.timestamp, position if position < count else _WHOLE, where, self._events_of(change))
+                if position < count:
+                    self._add(batch.timestamp, position, where, self._events_of(change), sums[position])
+                else:
+                    self._add(batch.timestamp, _WHOLE, where, self._events_of(change))
                 is_dropped |= self._name is None and change.key is None
         if (
             is_dropped
@@ -203,9 +208,11 @@ class ChangeStream:
             ({"operationType": "rename", "to": {"db": self._database, "coll": name}}, {"operationType": "invalidate"}),
         )
 
-    def _add(self, timestamp: int, position: int, where: tuple[str, str], events: Iterable[Document]) -> None:
+    def _add(
+        self, timestamp: int, position: int, where: tuple[str, str], events: Iterable[Document], checksum: int = 0
+    ) -> None:
         """Adds the events of one change, with the fields that all events have."""
-        token = _token(timestamp, position)
+        token = _token(timestamp, position, checksum)
         for event in events:
             whole: Document = {
                 "_id": token,
@@ -286,15 +293,22 @@ def token_after(timestamp: int) -> Document:
     return _token(timestamp, _WHOLE)
 
 
-def _token(timestamp: int, position: int) -> Document:
-    return {"_data": f"{timestamp:016X}{position:08X}"}
+def _checksums(changes: Iterable[RowChange]) -> list[int]:
+    """For each count of the first changes, from 0: a checksum of the set of their keys. The log, the tables and the
+    groups may each give a commit in another order, so a position alone does not tell which changes were seen."""
+    digests = (blake2b(repr((change.table.id, change.key)).encode(), digest_size=8).digest() for change in changes)
+    return list(accumulate(map(int.from_bytes, digests), xor, initial=0))
 
 
-def _read_token(token: Mapping[str, object]) -> tuple[int, int]:
+def _token(timestamp: int, position: int, checksum: int = 0) -> Document:
+    return {"_data": f"{timestamp:016X}{position:08X}" + (f"{checksum:016X}" if checksum else "")}
+
+
+def _read_token(token: Mapping[str, object]) -> tuple[int, int, int]:
     data = token.get("_data")
     try:
-        if not isinstance(data, str) or len(data) != 24:
+        if not isinstance(data, str) or len(data) not in (24, 40):
             raise ValueError
-        return int(data[:16], 16), int(data[16:], 16)
+        return int(data[:16], 16), int(data[16:24], 16), int(data[24:] or "0", 16)
     except ValueError:
         raise InvalidResumeToken(f"this is not a token of a change stream: {token!r:.80}") from None

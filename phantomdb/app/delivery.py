@@ -10,8 +10,10 @@ from __future__ import annotations
 import inspect
 import logging
 import threading
+import time
 import traceback
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -36,6 +38,7 @@ if TYPE_CHECKING:
 
 POLL_S = 0.25  # between looks at the lock, the leadership and the end
 PAUSE_S_MAX = 60.0  # between two attempts
+MIGRATION_S = 5.0  # after the start, a table that is still missing is worth a warning: its name may be mistyped
 STOP_S = 10.0  # how long the end waits for a running handler
 # Row security without a policy keeps the rows from all but the admin, whatever their own tables show.
 FAILURES = """CREATE SCHEMA IF NOT EXISTS on_change;
@@ -125,6 +128,21 @@ class _Interrupted(Exception):
     """The delivery cannot go on from where it is, through no fault of the handler."""
 
 
+class _NotRun(Exception):
+    """The handler has returned its work undone. Each further call would do the same, so the delivery ends."""
+
+
+def _run(function: Callable[[Context, Change], object], change: Change, context: Context) -> None:
+    """Calls a handler. A decorator can hide the kind of a function, so only the result tells whether it has run."""
+    result = function(context, change)
+    if isinstance(result, Future):  # of an executor
+        result = result.result()
+    if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
+        if inspect.iscoroutine(result):
+            result.close()  # or Python would warn of it, too
+        raise _NotRun(type(result).__name__)
+
+
 class _Delivery:
     def __init__(self, handler: Handler, database: Database) -> None:
         self._handler, self._database, self._store = handler, database, database.store
@@ -158,14 +176,15 @@ class _Delivery:
             since = max(since, self._store.feed_start()[1])  # after a quiet time, the last commit soon is too old
         if session.sql("SELECT to_regclass('on_change.failure')").scalar() is None:
             session.sql(FAILURES)
+        create = partial(positions.create, session, name=self._handler.name, tables=self._handler.tables)
         try:
-            session.run_statement(lambda rows: positions.create(session, rows, self._handler.name, since or None))
+            session.run_statement(partial(create, since=since or None))
         except FeedLost:
-            session.run_statement(lambda rows: positions.create(session, rows, self._handler.name))
+            session.run_statement(create)
         self._was_prepared, self._absent_ts = True, 0
 
     def loop(self) -> None:
-        logged = ""
+        logged, began_s = (0, ""), time.monotonic()
         while not self.is_stopped.is_set():
             try:
                 if self.is_at_leader:
@@ -174,10 +193,21 @@ class _Delivery:
                         self._deliver_all(session)
             except DatabaseClosed:
                 return
+            except _NotRun as error:
+                log.error(
+                    "the handler %s has stopped, and its changes are kept: it has returned a %s instead of running. It"
+                    " must be a plain function; it may call asyncio.run()",
+                    self._handler.name,
+                    error,
+                )
+                return
             except Exception as error:  # noqa: BLE001 - the position stays, so nothing is lost while it tries again
-                if str(error) != logged and not self._is_over:
-                    level = logging.INFO if isinstance(error, UndefinedTable | UndefinedDatabase) else logging.ERROR
-                    log.log(level, "the handler %s waits: %s", self._handler.name, logged := str(error))
+                level = logging.ERROR
+                if isinstance(error, UndefinedTable | UndefinedDatabase):
+                    level = logging.INFO if time.monotonic() < began_s + MIGRATION_S else logging.WARNING
+                if (level, str(error)) != logged and not self._is_over:
+                    logged = level, str(error)
+                    log.log(level, "the handler %s waits: %s", self._handler.name, str(error))
             self.is_stopped.wait(POLL_S)
 
     def _deliver_all(self, session: ProgramSession) -> None:
@@ -202,9 +232,9 @@ class _Delivery:
         handler, attempts, pause_s = self._handler, 0, self._handler.pause_s
         while not self._is_over:
             try:
-                self._commit(session, ended, lambda context: handler.function(context, change))
+                self._commit(session, ended, partial(_run, handler.function, change))
                 return
-            except (_Interrupted, DatabaseClosed):
+            except (_Interrupted, _NotRun, DatabaseClosed):
                 raise
             except (Exception, SystemExit) as error:  # whatever the program's code raises
                 is_passing = isinstance(error, PhantomError) and error.retry  # such as a full disk or a lost group

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hmac
 import json
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
@@ -13,6 +14,7 @@ import pytest
 
 import phantomdb
 from phantomdb import Change, Context, errors
+from phantomdb.app import delivery
 from tests.support.pages import blocks
 from tests.support.paths import ROOT
 from tests.support.waiting import until
@@ -169,3 +171,53 @@ def test_the_webhook_of_the_manual_posts_again_after_a_refusal() -> None:
     body, signature = posts[1]
     assert posts[0] == posts[1] and signature == hmac.new(module["SECRET"], body, "sha256").hexdigest()
     assert json.loads(body, parse_float=str)["new"] == {"id": 1, "amount": "2.50"}
+
+
+async def coroutine(context: Context, change: Change) -> None: ...
+
+
+def generator(context: Context, change: Change) -> Any:
+    yield
+
+
+async def async_generator(context: Context, change: Change) -> Any:
+    yield
+
+
+class Awaitable:
+    def __init__(self, context: Context, change: Change) -> None: ...
+
+    def __await__(self) -> Any:
+        yield
+
+
+@pytest.mark.parametrize("lazy", [coroutine, generator, async_generator, Awaitable])
+def test_a_handler_that_has_not_run_acknowledges_nothing(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, lazy: Any
+) -> None:
+    broken = phantomdb.App()
+    broken.on_change("item", name="copy_name", retries=0)(lambda context, change: lazy(context, change))
+    with phantomdb.open(tmp_path, app=broken) as db:
+        db.sql(f"{SCHEMA}; INSERT INTO item VALUES (1, 'a')")
+        until(lambda: "must be a plain function" in caplog.text)
+    with phantomdb.open(tmp_path, app=copying()[0]) as db:
+        assert seen(db, 1) == ["a"]
+
+
+def test_a_handler_that_returns_a_future_fails_with_it() -> None:
+    app = phantomdb.App()
+    with ThreadPoolExecutor(1) as pool:
+        app.on_change("item", name="later", retries=0)(lambda context, change: pool.submit(int, "no number"))
+        with phantomdb.open(":memory:", app=app) as db:
+            db.sql(f"{SCHEMA}; INSERT INTO item VALUES (1, 'a')")
+            assert "no number" in until(lambda: db.sql("SELECT max(error) FROM on_change.failure").scalar())
+
+
+def test_a_handler_says_that_its_table_is_missing_or_a_partition(
+    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(delivery, "MIGRATION_S", 0)
+    with phantomdb.open(":memory:", app=copying()[0]) as db:
+        until(lambda: '"item" does not exist' in caplog.text)
+        db.sql("CREATE TABLE whole (id int) PARTITION BY LIST (id); CREATE TABLE item PARTITION OF whole DEFAULT")
+        until(lambda: 'follow "whole"' in caplog.text)

@@ -37,6 +37,7 @@ from .spilling.holding cimport Holding, size_of
 from .spilling.keyed cimport KeyCounts
 from .spilling.spool cimport Spool, new_spool
 from .statement_end cimport finish
+from .write_order cimport mark_write
 from .write_rules cimport IndexRule, Operation
 from .writes cimport add
 from .work_limit import journal
@@ -362,6 +363,8 @@ cdef class RowUpdate(RowChange):
                 return False
             memcpy(<char *> place, work.now.bytes.data, size)
         writer.set_key(work, row[operation.width])
+        if writer.rules.is_followed is not None:
+            mark_write(writer.core, writer.rules, work.key.data, work.key.size)
         add(writer.core, KIND_PUT, work.key.data, work.key.size, work.record.data, work.record.size)
         work.written, work.mark = NULL, write_set_mark(writer.core.writes)
         writer.rules.counts.updated += 1

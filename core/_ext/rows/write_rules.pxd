@@ -35,6 +35,7 @@ cdef class RowRules:
     cdef bint has_equal_keys         # equal primary keys may have different bytes
     cdef bint expires
     cdef object collection           # the rules for documents, or None
+    cdef public object is_followed   # tells by an id whether a consumer follows that table; None: none follows this one
 
 cdef class IndexRule:
     cdef readonly object layout

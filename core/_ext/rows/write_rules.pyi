@@ -1,7 +1,7 @@
 """The rules by which the row writer changes a table. core/tables/rules.py makes them, and has the subclasses whose
 methods the writer calls."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Self
 
 from phantomdb.core._ext.rows.documents.index import DocumentIndex
@@ -35,6 +35,7 @@ class RowRules:
     maximum length of a str (None: no limit). `default_mark` stands for a column's default among values.
     `placed_serial`: the position of the column whose default the subclass gives by next_serial(); or -1."""
 
+    is_followed: Callable[[int], bool] | None
     def __init__(
         self,
         layout: TableLayout,

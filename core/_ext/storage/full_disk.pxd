@@ -20,6 +20,8 @@ cdef enum:
 cdef inline int64_t growth_of(int kind, const char *key) noexcept nogil:
     if key[0] != <char> TABLES_PREFIX and key[0] != <char> KEY_VALUE_PREFIX:
         return 0
+    if kind == KIND_DELETE and key[0] == <char> TABLES_PREFIX and key[1] & 0x80:     # perhaps only an order mark
+        return 0
     return -RANGE_DELETE_KEYS if kind == KIND_RANGE_DELETE else -1 if kind == KIND_DELETE else 1
 
 cdef inline int64_t growth_of_batch(const char *p, size_t size) noexcept nogil:
@@ -35,7 +37,8 @@ cdef inline int refuse_growth(Engine engine, int64_t growth) noexcept nogil:
     if growth <= 0 or not load_u32(&engine.is_disk_full):
         return 0
     return fail(NO_SPACE, "the disk is full, and its reserve is for removing data: DELETE, TRUNCATE or DROP something, "
-                "or make room by other means; writing then resumes", NULL, <uint64_t> NO_OFFSET)
+                "or make room by other means; writing then resumes. Removed rows stay for pg_consumers that lag",
+                NULL, <uint64_t> NO_OFFSET)
 
 cdef inline int refuse_growing_batch(Engine engine, const char *batch, size_t size) noexcept nogil:
     return refuse_growth(engine, growth_of_batch(batch, size)) if load_u32(&engine.is_disk_full) else 0

@@ -30,7 +30,7 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.indexes.keys import Row, picker
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
 from phantomdb.core.storage.feed import WAIT_MS, Batch, Change, Wanted, open_feed
-from phantomdb.core.tables.changes import RowBatch, RowChange, RowDecoder, converted, watch_rows
+from phantomdb.core.tables.changes import RowBatch, RowChange, RowDecoder, TransientChange, converted, watch_rows
 from phantomdb.core.tables.subscription import Subscription
 
 if TYPE_CHECKING:
@@ -445,6 +445,7 @@ class ChangeStream(Subscription[RowBatch]):
         self._token = 0  # to resume from: the last batch taken, or the start
         self._portion_bytes: int | None = None  # of what is read from the feed at a time; None: QUEUED_CHANGES
         self._begins = False
+        self._has_transients = False  # whether it delivers each TransientChange
         queued_after_ts = hub.add_stream(self)
         with self._mutex:
             self._queued_after_ts = max(self._queued_after_ts, queued_after_ts)
@@ -537,7 +538,10 @@ class ChangeStream(Subscription[RowBatch]):
                 self._token = batch.timestamp
                 if self._read or self._queue or self._token < self._queued_after_ts:
                     self._wake()
-                return batch
+                if self._has_transients or TransientChange not in map(type, batch.changes):
+                    return batch
+                if lasting := tuple([change for change in batch.changes if type(change) is not TransientChange]):
+                    return RowBatch(batch.timestamp, lasting)
         return None
 
     def _shown(self, batch: RowBatch) -> tuple[RowChange, ...]:

@@ -17,9 +17,7 @@ import phantomdb
 from phantomdb import errors
 from phantomdb.core._ext.storage import feed
 from phantomdb.core.consumers import stream
-from phantomdb.core.storage.consumers import kept_position
 from phantomdb.core.storage.reserve import Reserve
-from phantomdb.core.storage.tree import TableMeta
 from tests.support.attached import owned
 from tests.support.paths import TESTS
 from tests.support.waiting import until
@@ -185,23 +183,85 @@ def test_a_consumer_beyond_the_bound_is_given_up_and_the_others_go_on(opened: Op
     assert pending(db, "forgotten") == []
 
 
-def test_only_the_consumers_that_take_too_much_are_given_up() -> None:
-    table = TableMeta(1, 0, 1, 1000, 100, 10, 0, 0, 1000, 0, 200, b"a", b"z")  # nine tenths are replaced versions
-    kept = [kept_position([50, 100, 175, 200], [table], 100, bytes_max) for bytes_max in (600, 599, 149)]
-    assert kept == [100, 175, 200]
+def test_only_the_consumers_that_take_too_much_are_given_up(opened: Opener) -> None:
+    db = opened(retention_s=0, durability="none", consumer_lag_bytes=500_000)
+    db.sql(ITEMS)
+    for name in ("early", "late"):
+        pending(db, name)
+        churn(db, 18)
+    until(lambda: db.compact() or db.stats()["consumers_lost"] == 1)
+    assert pending(db, "late") == []
+
+
+@pytest.mark.parametrize("size", [2000, 50_000], ids=["in tables", "in value files"])
+def test_new_rows_do_not_count_beside_small_ones_that_are_replaced(opened: Opener, size: int) -> None:
+    db = opened(retention_s=0, durability="none", consumer_lag_bytes=30_000)
+    db.sql(f"{ITEMS}; INSERT INTO item VALUES (1, '')")
+    pending(db)
+    for number in range(100):
+        db.sql("INSERT INTO other VALUES (?, ?)", [number, os.urandom(size)])
+        db.sql("UPDATE item SET name = ?", [str(number)])
+    for _ in range(2):
+        db.compact()
+        assert 0 < db.stats()["consumer_lag_bytes"] < 5000
+    assert len(pending(db)) == 100
 
 
 @pytest.mark.parametrize(("fact", "value"), [("is_low", True), ("free_bytes", 10_000)])
-def test_nothing_is_kept_that_would_fill_the_disk(db: phantomdb.Database, fact: str, value: object) -> None:
+def test_a_backlog_is_kept_on_a_disk_that_runs_low(db: phantomdb.Database, fact: str, value: object) -> None:
     pending(db)
-    churn(db, 3)
+    db.sql("INSERT INTO item VALUES (1, 'a')")
     reserve, tight = db.store.background.reserve, Reserve()
     setattr(tight, fact, value)
     db.store.background.reserve = tight
-    until(lambda: db.compact() or db.stats()["consumers_lost"] == 1)
+    for _ in range(2):
+        churn(db, 3)
     db.store.background.reserve = reserve
-    with pytest.raises(errors.ConsumerLost):
-        pending(db)
+    assert pending(db) == [(None, (1, "a"))]
+
+
+def test_on_a_full_disk_a_consumer_moves_past_the_last_commit(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with db.changes(["item"], consumer="mailer") as batches:
+        db.sql("DROP TABLE other")
+        monkeypatch.setattr(stream, "clock_ts", lambda: 1 << 62)
+        assert batches.next(0) is None
+        monkeypatch.setattr(type(db.store), "is_disk_full", True)
+        assert batches.next(0).timestamp == db.timestamp
+
+
+def test_a_table_that_takes_a_name_comes_with_its_large_values(db: phantomdb.Database) -> None:
+    pending(db)
+    db.sql("CREATE TABLE next AS SELECT 1 AS id, repeat('long ', 2000) AS name")
+    db.sql("DROP TABLE item; ALTER TABLE next RENAME TO item")
+    assert pending(db) == [(None, None), (None, (1, "long " * 2000))]
+
+
+def test_a_partition_or_a_view_is_refused_by_name(db: phantomdb.Database) -> None:
+    db.sql("""CREATE TABLE whole (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE VIEW shown AS TABLE item;
+        CREATE TABLE part PARTITION OF whole FOR VALUES IN (1)""")
+    for options in ({}, {"consumer": "mailer"}):
+        with pytest.raises(errors.WrongObjectType, match='partition.*follow "whole"'):
+            db.changes(["item", "part"], **options)
+        with pytest.raises(errors.WrongObjectType, match="not a table"):
+            db.changes(["shown"], **options)
+    assert names(db) == []
+
+
+def test_a_consumer_of_a_partitioned_table_follows_what_happens_to_its_partitions(db: phantomdb.Database) -> None:
+    db.sql("""DROP TABLE item; CREATE TABLE item (id int PRIMARY KEY) PARTITION BY LIST (id);
+        CREATE TABLE one PARTITION OF item FOR VALUES IN (1); CREATE TABLE two PARTITION OF item FOR VALUES IN (2)""")
+    pending(db)
+    for text, changes in [
+        ("INSERT INTO two VALUES (2); INSERT INTO one VALUES (1)", [(None, (2,)), (None, (1,))]),
+        ("ALTER TABLE item DETACH PARTITION two", [((2,), None)]),
+        ("ALTER TABLE item ATTACH PARTITION two FOR VALUES IN (2)", [(None, (2,))]),
+        ("TRUNCATE two", [((2,), None)]),
+        ("DROP TABLE one", [((1,), None)]),
+    ]:
+        db.sql(text)
+        assert pending(db) == changes, text
 
 
 def test_a_table_that_was_replaced_meanwhile_loses_no_change(db: phantomdb.Database) -> None:

@@ -15,6 +15,7 @@ from ...values.record cimport FIELD_VALUE, Record, ValueBytes, record_get, recor
 from ...values.scalars cimport Buffer, buffer_append, buffer_reserve
 from ..row_format cimport RowFormat, RowValues
 from ..row_reader cimport ROWS_PREFIX
+from ..write_order cimport mark_write
 from ..write_rules cimport RowRules
 from ..writes cimport add
 from .reading cimport (TAG_BYTES, UNREAD, LargeValues, UnreadValue, has_tag, tag_field, tag_of, tags_size, value_key,
@@ -90,6 +91,8 @@ cdef int read_tagged(TransactionCore core, RowRules rules, bytes row_key, const 
 
 cdef int put_row(TransactionCore core, RowRules rules, const char *key, size_t key_size, const char *record,
                  size_t record_size, const char *stored, size_t stored_size) except -1:
+    if rules.is_followed is not None:
+        mark_write(core, rules, key, key_size)
     if record_size > LARGE_BYTES or has_tag(stored, stored_size):
         row = write_values(core, rules, key[PREFIX_BYTES:key_size], record, record_size, tags_of(stored, stored_size))
         if row is not None:
