@@ -324,15 +324,21 @@ class Database(Resource, SessionMethods):
         self.store.compact()
 
     def checkpoint(
-        self, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None, as_of: AsOf = None
+        self,
+        path: str | os.PathLike[str],
+        since: str | os.PathLike[str] | None = None,
+        as_of: AsOf = None,
+        link: bool = False,
     ) -> None:
-        """Copies the database, as it is now or was at `as_of`, to `path`, which must not exist. Table files are shared
-        by hard links, so this takes little time and space. On another file system they are copied, except those that
-        the earlier checkpoint `since` already has. A database in memory is saved to the disk in this way."""
+        """Backs the database up, as it is now or was at `as_of`, into the new or empty folder `path`. Every byte is
+        copied and then checked; damage raises CorruptionError, and leaves no backup. Files that the earlier backup
+        `since` has are shared with that one. With `link` the files are shared with the database by hard links, and not
+        checked: that is quick at any size, but no protection against a bad disk. A database in memory is saved to the
+        disk in this way."""
         from phantomdb.core.storage.copying import copy_to_folder
 
         self._instance.give_back_numbers()  # or the sequences of the copy would skip what is reserved here
-        copy_to_folder(self.store, path, since, as_of)
+        copy_to_folder(self.store, path, since, as_of, link=link)
 
     def copy(
         self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
@@ -350,7 +356,7 @@ class Database(Resource, SessionMethods):
         elif os.fspath(path).startswith(MEMORY):
             raise InvalidArgument(f"a copy in memory has no name: write copy(), not copy({os.fspath(path)!r})")
         else:
-            self.checkpoint(path, as_of=as_of)
+            self.checkpoint(path, as_of=as_of, link=True)
         copy = Database(path, chosen, self.name)
         if (tables := self._instance.parts().get("tables")) is not None:
             copy.queries.tables.catalogs.learn_from(tables.catalogs)

@@ -35,15 +35,22 @@ class Archive:
     claim names, with the present owner last. Raises StorageError and NewerFormat."""
 
     def __init__(self, place: Place) -> None:
-        self.place, self.sizes = place, place.sizes()
-        self.claims = _claims(self.sizes)
+        self.place = place
         self.damaged_claims: list[File] = []
-        lists = [owners for claim in self.claims if (owners := self._owners_in(claim))]
+        lists = self._list()
+        if self.claims and not lists and not self.damaged_claims:  # a server has replaced its claim meanwhile
+            lists = self._list()
         self.histories = {owner.history: owner for owners in lists for owner in owners}
         self.owners = [owner.history for owner in lists[-1]] if lists else []
         self.is_disputed = len(self.histories) > len(self.owners)  # claims of another place were copied here
         self._contents: dict[str, Contents] = {}
         self._add_unlisted_series()
+
+    def _list(self) -> list[list[Owner]]:
+        """Lists the place, and returns the owners in each claim that can be read."""
+        self.sizes = self.place.sizes()
+        self.claims = _claims(self.sizes)
+        return [owners for claim in self.claims if (owners := self._owners_in(claim))]
 
     def _owners_in(self, claim: File) -> list[Owner]:
         try:

@@ -69,6 +69,7 @@ class Owner(msgspec.Struct, frozen=True):
     series: tuple[str, ...] = ()
     reached: int = 0  # it has uploaded at least up to this timestamp
     api_keys: bytes | None = None  # the newest content of keys.json: a key that was removed must not come back
+    ages: dict[int, float] = {}  # seconds, by the `end` of each base: ages.py
 
 
 class File(NamedTuple):

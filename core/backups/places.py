@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import os
 import re
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -99,9 +100,7 @@ class Folder:
         # After a loss of power a file may have its size without its bytes, so it gets its name last.
         unfinished = self._path / f"{name}.tmp"
         with _trying("write to", self):
-            if not self._path.exists():
-                self._path.mkdir(FOLDER_MODE)  # without parents: a disk may not be mounted
-                _sync(self._path.parent)
+            self._make()
             try:
                 unfinished.unlink(missing_ok=True)  # a crash may have left one
                 with private_file(unfinished) as file:
@@ -115,6 +114,17 @@ class Folder:
     def remove(self, name: str) -> None:
         with _trying("remove from", self):
             (self._path / name).unlink(missing_ok=True)
+
+    def require_writable(self) -> None:
+        """Raises StorageError unless files can be made here. A full folder passes, since a writer makes room."""
+        with suppress(DiskFull), _trying("write to", self):
+            self._make()
+            tempfile.TemporaryFile(dir=self._path).close()
+
+    def _make(self) -> None:
+        if not self._path.exists():
+            self._path.mkdir(FOLDER_MODE, exist_ok=True)  # without parents: a disk may not be mounted
+            _sync(self._path.parent)
 
 
 def _sync(path: Path) -> None:

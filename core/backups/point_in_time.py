@@ -15,6 +15,7 @@ from phantomdb.core.storage.building import building, new_store, write_api_keys
 from phantomdb.core.storage.history import begin_history, database_of
 from phantomdb.core.storage.limits import FORMAT_REPLICATED
 from phantomdb.core.storage.timestamps import moment_of, timestamp_of
+from phantomdb.core.storage.verification import verify_store
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
@@ -36,7 +37,8 @@ def everything_at(store: LocalStore, timestamp: int) -> Iterator[list[tuple[int,
 def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -> None:
     """Creates a database at `path` with what `source` held at `as_of`. `path` must not exist, or be an empty folder.
 
-    Raises SnapshotTooOld if those versions are gone, and InvalidArgument if `as_of` is later than the newest commit."""
+    Raises SnapshotTooOld if those versions are gone, InvalidArgument if `as_of` is later than the newest commit, and
+    CorruptionError if any file of the source is damaged."""
     moment, target = timestamp_of(as_of), os.path.abspath(os.fspath(path))
     if source.store.engine.has_rules:
         raise InvalidArgument("a node has only a share of the sharded tables: restore a backup of the running cluster")
@@ -46,6 +48,7 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
             "a later backup may have that moment"
         )
     store = source.store
+    verify_store(store)
     options = Options(partitions=store.options.partitions, file_system=store.options.file_system)
     with building(store.file_system, target):
         try:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
+from phantomdb.core.backups.ages import Ages
 from phantomdb.core.backups.archive import Archive, claim
 from phantomdb.core.backups.commits import Commits, snapshot_of
 from phantomdb.core.backups.contents import Contents
@@ -39,7 +40,7 @@ from phantomdb.core.errors import (
 from phantomdb.core.storage.history import new_id, save
 from phantomdb.core.storage.sharding.pages import groups_of
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
-from phantomdb.core.storage.timestamps import LOGICAL_BITS, clock_ts
+from phantomdb.core.storage.timestamps import clock_ts
 
 if TYPE_CHECKING:
     from phantomdb.core.backups.places import Place
@@ -48,6 +49,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 FILE_BYTES = 8 << 20  # before compression; a commit is never divided
 FULL_RUNS = 4  # more runs get smaller parts, since a restore holds one of each in memory
+AGES_S = 900.0  # between two claims that only record the ages of bases; a server that is killed loses so much of them
 SERIES_REMEMBERED = 16  # besides those of this place: the server may return to an earlier place
 
 
@@ -78,6 +80,8 @@ class Writer:
         self._claim: File | None = None
         self._was_claim_lost = False  # since the last check()
         self.history, self._owners = admit(store, archive)
+        self.ages = Ages(archive.histories.values(), self.contents().bases)
+        self._claimed_s = time.monotonic()
         self._lost_until = self._owners[-1].reached  # the place once had this timestamp
         self.base: File | None = None  # the newest of its series
         self._base_options: object = None
@@ -140,8 +144,14 @@ class Writer:
     # ---------------------------------------------------------------- owning the place
 
     def _make_first_claim(self) -> File:
-        self._claim = claim(self._place, self._owners, self._earlier_claims)
+        own = self._renew_claim(self._earlier_claims)
         self._remember(self._position)
+        return own
+
+    def _renew_claim(self, replaced: list[File]) -> File:
+        ages = {base.end: self.ages.of(base) for base in self.contents().bases}
+        self._owners[-1] = replace(self._owners[-1], ages=ages)
+        self._claim, self._claimed_s = claim(self._place, self._owners, replaced), time.monotonic()
         return self._claim
 
     def _require_claim(self) -> None:
@@ -169,15 +179,19 @@ class Writer:
         if archive.owners and archive.owners[-1] != self.history.id:
             raise FileAlreadyExists(f"another database has claimed {self._place.name}")
         self._sizes = archive.sizes
+        are_ages_due = time.monotonic() >= self._claimed_s + AGES_S and not rivals  # some buckets allow no removal
         if renews_claim or own not in archive.claims or not archive.owners:
-            self._claim = claim(self._place, self._owners, [*rivals, own])
+            self._renew_claim([*rivals, own])
+        elif are_ages_due:
+            with suppress(DiskFull):  # the caller may be about to make room
+                self._renew_claim([own])
 
     def seal(self) -> None:
-        """Notes in the claim how far the uploads have come, so that a restore notices if the last ones get lost."""
-        reached = max(self._position, 0 if self.base is None else self.base.end)
-        if reached > self._owners[-1].reached:
-            self._owners[-1] = replace(self._owners[-1], reached=reached)
-            self._list(renews_claim=True)
+        """Notes in the claim how old the bases are, and how far the uploads have come, so that a restore notices if the
+        last ones get lost."""
+        reached = max(self._position, self._owners[-1].reached, 0 if self.base is None else self.base.end)
+        self._owners[-1] = replace(self._owners[-1], reached=reached)
+        self._list(renews_claim=True)
 
     def _remember(self, position: int) -> None:
         """Called before commits up to `position` are uploaded. Neither a loss of power nor a restart may later make
@@ -202,10 +216,19 @@ class Writer:
         def write() -> None:
             self._require_claim()
             self._place.write(file.name, data)
+            self._read_back(file)
 
         self._patiently(write, is_of_base=file.kind != CHANGES)
         self._sizes[file.name] = file.size
         return file
+
+    def _read_back(self, file: File) -> None:
+        """Older backups are removed on the strength of newer ones, so a file counts only once it has been read."""
+        try:
+            read_label(self._place, file)
+        except CorruptionError:
+            self._place.remove(file.name)
+            raise StorageError(f"{self._place.name} has damaged {file.name} in storing it") from None
 
     def _patiently(self, write: Callable[[], T], *, is_of_base: bool = False) -> T:
         """Repeats a write that fails, as long as `again` allows. In a full place it removes outdated files first, and
@@ -269,12 +292,13 @@ class Writer:
         """Uploads a base. `between` is called after each part. It may add changes, so that a long base does not hold
         them up. `ask` has the nodes of the groups write their parts."""
         self._add_api_keys()
-        store, taken = self._store, clock_ts()
+        store, taken = self._store, self.ages.date()
         with snapshot_of(store) as now:
             self._add_changes(now.timestamp)
             # Nothing that an archive holds was committed between the position and the snapshot.
             earlier = [base.end + 1 for base in self._own_contents().bases]
             base = File(self._series, BASE, self._position, max([taken, now.timestamp, self._lost_until, *earlier]))
+            self.ages.add(base)
             self._running, last, options = base, self._predecessor, store.stored.known
             try:
                 runs: list[int] = []
@@ -314,7 +338,8 @@ class Writer:
             asked = [one for one in orders if one.hash_slots not in failed]
             answers = dict(zip([one.hash_slots for one in asked], ask(asked), strict=True))
             for order in orders:
-                if (written := answers.get(order.hash_slots)) is None:
+                written = answers.get(order.hash_slots)
+                if written is None or not self._is_stored(order.file._replace(size=written.size)):
                     failed.add(order.hash_slots)  # a node that hangs must not hold up each round
                     part, rest = part_of(store, order)
                     written = Written(self._write(order.file, order.label, part).size, rest)
@@ -325,6 +350,14 @@ class Writer:
                 else:
                     starts[order.hash_slots] = written.rest
                 yield last, order.hash_slots
+
+    def _is_stored(self, part: File) -> bool:
+        """Whether a part that another node has written is whole, and here: its folder may not be a shared one."""
+        try:
+            self._read_back(part)
+        except StorageError:
+            return False
+        return True
 
     # ---------------------------------------------------------------- upkeep
 
@@ -344,16 +377,24 @@ class Writer:
         self._remove(self._outdated(), between)
 
     def _outdated(self) -> list[str]:
-        kept_from = 0 if self._keep_s is None else clock_ts() - (int(self._keep_s * 1000) << LOGICAL_BITS)
         own = self._own_contents()
+        kept_from = self._kept_from(own)
         names = [*own.outdated(kept_from), *own.abandoned(self._running)]
         for owner in self._owners[:-1]:
             if owner.database == self.history.database:
                 former = Contents(self._sizes, owner.series)
                 ended = max((file.end for file in former.files), default=0)
-                is_succeeded = any(ended < base.end <= kept_from for base in own.whole_bases)
-                names += former.names() if is_succeeded else former.outdated(kept_from)
+                names += former.names() if ended < kept_from else former.outdated(self._kept_from(former))
         return [*dict.fromkeys(names)]
+
+    def _kept_from(self, contents: Contents) -> int:
+        """The timestamp of the newest base that is `keep_s` old, or 0. One that is dated in the future replaces no
+        other, since a restore to a true time cannot begin with it."""
+        if self._keep_s is None:
+            return 0
+        now = max(clock_ts(), self._position)
+        old = [base.end for base in contents.whole_bases if self.ages.of(base) >= self._keep_s and base.end <= now]
+        return max(old, default=0)
 
     def _remove(self, names: list[str], between: Callable[[], object] = lambda: None) -> bool:
         """Returns whether there was anything to remove."""

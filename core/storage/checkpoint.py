@@ -1,15 +1,16 @@
-"""checkpoint: a second database with the current state, which shares its files with the first.
+"""checkpoint: a second database with the current state, made of the first one's files.
 
-Tables and value files never change once they are in the tree, so hard links serve as copies: creating them is immediate
-and takes no space, and the first database may remove its own names at any time. Memtables are flushed first; the copy
-begins without a log. Links cannot cross file systems; there, files are copied, unless an earlier copy on the target has
-the same file, which then gets a second name. A database in memory is copied to the disk. A copy in memory
-shares the bytes of its original's files, wherever they are (memory_disk.py).
+Tables and value files never change once they are in the tree, so hard links can serve as copies: creating them is
+immediate and takes no space, and the first database may remove its own names at any time. But a link shares its
+original's bad sectors, so a backup copies the bytes, as does whatever crosses file systems. Memtables are flushed
+first; the copy begins without a log. A database in memory is copied to the disk. A copy in memory shares the bytes of
+its original's files, wherever they are (memory_disk.py).
 """
 
 from __future__ import annotations
 
 import errno
+import filecmp
 import os
 from collections import Counter
 from collections.abc import Callable, Mapping
@@ -44,25 +45,26 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], part: Callable[[
     the call. Commits continue meanwhile. `part` makes the copy's tree from the whole, and says where its log begins."""
     files, target = files_of_copies(store), os.path.abspath(os.fspath(path))
     with store.use(), building(files, target):
-        link_files(store, files, target, part=part)
+        take_files(store, files, target, link=True, part=part)
 
 
 def files_of_copies(store: LocalStore) -> FileSystem:
     return PosixFileSystem() if store.is_in_memory else store.file_system
 
 
-def link_files(
+def take_files(
     store: LocalStore,
     files: FileSystem,
     target: str,
     *,
+    link: bool,
     since: str | os.PathLike[str] | None = None,
     part: Callable[[Tree], Tree] | None = None,
     as_of_ts: int | None = None,
 ) -> None:
     """The work of checkpoint(), for a caller that is inside store.use() and building(). `target` is a folder of
-    `files`. `since`: an earlier copy, with which this one shares files. `as_of_ts`: the timestamp of a snapshot that
-    the caller holds; later commits are left out."""
+    `files`. `link`: the copy shares the store's files where it can. `since`: an earlier copy, with which this one
+    shares files. `as_of_ts`: the timestamp of a snapshot that the caller holds; later commits are left out."""
     with store.pinned(flushed=True) as (whole, handles):
         tree = whole if part is None else part(whole)
         store.control.roll_value_file()  # later values go to files that the copy does not share
@@ -70,7 +72,7 @@ def link_files(
             tree = _without_later(store, tree, handles, as_of_ts, files, target)
         alive = tuple(file for file in tree.value_files if file.garbage_bytes < file.total_bytes)
         names = [table_name(table.number) for table in tree.tables() if table.number in handles]
-        _share(store, [*names, *(values_name(file.number) for file in alive)], files, target, since)
+        _share(store, [*names, *(values_name(file.number) for file in alive)], files, target, since, link=link)
         if store.replica is not None and part is None:
             from phantomdb.core.storage.replication import copied
 
@@ -116,9 +118,15 @@ def _without_later(
 
 
 def _share(
-    store: LocalStore, names: list[str], files: FileSystem, target: str, since: str | os.PathLike[str] | None
+    store: LocalStore,
+    names: list[str],
+    files: FileSystem,
+    target: str,
+    since: str | os.PathLike[str] | None,
+    *,
+    link: bool,
 ) -> None:
-    """Gives `target` these files of the store, in the cheapest way."""
+    """Gives `target` these files of the store, in the cheapest way that `link` allows."""
     disk, own_disk, is_real = _memory_disk(files), _memory_disk(store.file_system), _is_real(store.file_system)
     if disk is not None and (is_real or own_disk is not None):
         _share_in_memory(store, names, disk, target)
@@ -129,9 +137,10 @@ def _share(
         source, copy = store.path(name), os.path.join(target, name)
         if disk is not None or own_disk is not None:
             copy_file(files, source, copy, store.file_system)
-        else:
-            earlier = None if since is None else os.path.join(os.path.abspath(os.fspath(since)), name)
-            link_or_copy(files, os.path.realpath(source) if has_symbolic_links else source, copy, earlier)
+        elif not (link and _try_link(files, os.path.realpath(source) if has_symbolic_links else source, copy)):
+            earlier = os.path.join(os.path.abspath(since), name) if is_real and since is not None else None
+            if not (earlier and _is_copy(source, earlier) and _try_link(files, earlier, copy)):
+                copy_file(files, source, copy)
 
 
 def _memory_disk(files: FileSystem) -> MemoryDisk | None:
@@ -148,36 +157,33 @@ def _share_in_memory(store: LocalStore, names: list[str], disk: MemoryDisk, targ
         raise StorageError(f"cannot open ({reason})", path=error.filename, errno=error.errno) from None
 
 
-def link_or_copy(files: FileSystem, source: str, target: str, earlier: str | None = None) -> None:
-    """Gives a file that no longer changes a second name, without syncing the folder. `earlier`: possibly a copy of the
-    file."""
+def link_or_copy(files: FileSystem, source: str, target: str) -> None:
+    """Gives a file that no longer changes a second name, without syncing the folder."""
+    if not _try_link(files, source, target):
+        copy_file(files, source, target)
+
+
+def _try_link(files: FileSystem, source: str, target: str) -> bool:
     try:
         files.link(source, target)
     except StorageError as error:
         if error.errno not in NO_LINK:
             raise
-        if earlier is not None and _is_copy(files, source, earlier):
-            try:
-                files.link(earlier, target)
-                return
-            except StorageError:
-                pass  # on yet another device
-        copy_file(files, source, target)
-        if _is_real(files):  # identifies the file to later copies
-            status = os.stat(source)
-            os.utime(target, ns=(status.st_atime_ns, status.st_mtime_ns))
+        return False
+    return True
 
 
 def _is_real(files: FileSystem) -> bool:
     return isinstance(files, PosixFileSystem)
 
 
-def _is_copy(files: FileSystem, source: str, earlier: str) -> bool:
-    """Compares size and time, as rsync does. A file of the same name from another node or database differs in them."""
-    if not _is_real(files) or not os.path.exists(earlier):
+def _is_copy(source: str, earlier: str) -> bool:
+    """Whether `earlier` has the same bytes on sectors of its own. Size and time would not show that it is damaged."""
+    filecmp.clear_cache()
+    try:
+        return not os.path.samefile(source, earlier) and filecmp.cmp(source, earlier, shallow=False)
+    except OSError:
         return False
-    this, that = os.stat(source), os.stat(earlier)
-    return (this.st_size, this.st_mtime_ns) == (that.st_size, that.st_mtime_ns)
 
 
 def copy_file(files: FileSystem, source: str, target: str, source_files: FileSystem | None = None) -> None:

@@ -9,14 +9,15 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.disk.files import BridgedFileSystem
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
-from phantomdb.core.errors import SnapshotTooOld
+from phantomdb.core.errors import CorruptionError, SnapshotTooOld
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.building import building, discard, write_api_keys
-from phantomdb.core.storage.checkpoint import files_of_copies, link_files
+from phantomdb.core.storage.checkpoint import files_of_copies, take_files
 from phantomdb.core.storage.history import begin_history, database_of
 from phantomdb.core.storage.memory_disk import MemoryDisk
 from phantomdb.core.storage.sharding.backup import copy_rows
 from phantomdb.core.storage.timestamps import AsOf, moment_of, timestamp_of
+from phantomdb.core.storage.verification import Verification
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk.files import FileSystem
@@ -24,12 +25,32 @@ if TYPE_CHECKING:
 
 
 def copy_to_folder(
-    store: LocalStore, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None, as_of: AsOf = None
+    store: LocalStore,
+    path: str | os.PathLike[str],
+    since: str | os.PathLike[str] | None = None,
+    as_of: AsOf = None,
+    *,
+    link: bool = False,
 ) -> None:
     """Creates a database at `path`; see Database.checkpoint."""
     files, target = files_of_copies(store), os.path.abspath(os.fspath(path))
     with store.use(), _held(store, as_of) as snapshot, building(files, target):
-        _copy(store, files, target, since, snapshot)
+        _copy(store, files, target, since, snapshot, link=link)
+        if not link:
+            _verify(store, files, target)
+
+
+def _verify(store: LocalStore, files: FileSystem, target: str) -> None:
+    """Reads the copy back while it is still marked as unfinished, so that a damaged one never opens."""
+    verification = Verification(files, target)
+    try:
+        if (manifest := verification.check_names()) is not None:
+            verification.check_tree(manifest.tree, between=store.check_usable)
+    except CorruptionError as error:
+        raise CorruptionError(
+            f"nothing was copied, since {store.home} or the disk of the copy is damaged; `phantomdb verify` checks "
+            f"the former. In the copy: {error}"
+        ) from None
 
 
 def copy_to_memory(store: LocalStore, folder: str, as_of: AsOf = None) -> MemoryDisk:
@@ -37,7 +58,7 @@ def copy_to_memory(store: LocalStore, folder: str, as_of: AsOf = None) -> Memory
     disk = MemoryDisk()
     disk.make_dir(folder)
     with store.use(), _held(store, as_of) as snapshot:
-        _copy(store, BridgedFileSystem(disk), folder, None, snapshot)
+        _copy(store, BridgedFileSystem(disk), folder, None, snapshot, link=True)
     return disk
 
 
@@ -58,11 +79,17 @@ def _held(store: LocalStore, as_of: AsOf) -> Snapshot | nullcontext[None]:
 
 
 def _copy(
-    store: LocalStore, files: FileSystem, target: str, since: str | os.PathLike[str] | None, snapshot: Snapshot | None
+    store: LocalStore,
+    files: FileSystem,
+    target: str,
+    since: str | os.PathLike[str] | None,
+    snapshot: Snapshot | None,
+    *,
+    link: bool,
 ) -> None:
     as_of_ts = None if snapshot is None else snapshot.timestamp
     if not store.engine.has_rules:
-        link_files(store, files, target, since=since, as_of_ts=as_of_ts)
+        take_files(store, files, target, link=link, since=since, as_of_ts=as_of_ts)
     if store.engine.has_rules:  # tables may have begun to move meanwhile
         discard(files, target)
         copy_rows(store, files, target, as_of_ts)

@@ -37,8 +37,8 @@ def timestamp_of(as_of: AsOf) -> int:
 
 
 def clock_ts() -> int:
-    """The timestamp of this microsecond by the machine's clock."""
-    return timestamp_of(datetime.now(UTC))
+    """The timestamp of this microsecond by the machine's clock, or in a node by the cluster's."""
+    return timestamp_of(utc_now())
 
 
 def moment_of(timestamp: int) -> datetime:

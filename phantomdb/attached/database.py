@@ -46,12 +46,16 @@ class AttachedDatabase(Database):
         return self.attached_store.link.call(messages.VERIFY, True)
 
     def checkpoint(
-        self, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None, as_of: AsOf = None
+        self,
+        path: str | os.PathLike[str],
+        since: str | os.PathLike[str] | None = None,
+        as_of: AsOf = None,
+        link: bool = False,
     ) -> None:
         """As Database.checkpoint(); the owner writes it."""
         if (timestamp := timestamp_of(as_of)) and not isinstance(as_of, int):
             self.store.check_timestamp(timestamp)
-        request = os.path.abspath(path), None if since is None else os.path.abspath(since), timestamp or None
+        request = os.path.abspath(path), None if since is None else os.path.abspath(since), timestamp or None, link
         self.attached_store.link.call(messages.CHECKPOINT, request)
 
     def copy(

@@ -208,13 +208,13 @@ def backup(
         Path | None,
         typer.Option(
             metavar="EARLIER",
-            help="An earlier backup: unchanged files are shared with it, even on a different disk from the database's.",
+            help="An earlier backup: unchanged files are shared with it.",
             show_default=False,
         ),
     ] = None,
 ) -> None:
-    """Copy a database as it is now, while others use it, and check that the copy opens. In a cluster a follower makes
-    the copy."""
+    """Copy a database as it is now, while others use it, and check every byte of the copy. In a cluster a follower
+    makes it. `phantomdb copy` makes hard links instead."""
     from phantomdb.cli import maintenance
 
     maintenance.copy(target, folder, since)
@@ -235,10 +235,10 @@ def copy(
     ] = None,
 ) -> None:
     """Make an independent database to try things on, while others use the original. On one file system the two share
-    their files, so this is quick at any size."""
+    their files, so this is quick at any size, but no backup."""
     from phantomdb.cli import maintenance
 
-    maintenance.copy(target, folder, as_of=None if as_of is None else maintenance.time_of(as_of))
+    maintenance.copy(target, folder, as_of=None if as_of is None else maintenance.time_of(as_of), link=True)
 
 
 @app.command()

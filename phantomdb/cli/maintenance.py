@@ -97,7 +97,9 @@ def compact(directory: Path) -> None:
     print_facts({"compacted": f"{size(before)} -> {size(after)} in {time.monotonic() - started:.1f} s"})
 
 
-def copy(target: str, folder: Path, since: Path | None = None, as_of: datetime | None = None) -> None:
+def copy(
+    target: str, folder: Path, since: Path | None = None, as_of: datetime | None = None, *, link: bool = False
+) -> None:
     from phantomdb.cli.targets import opened
 
     path, where, name = folder.absolute(), "", target
@@ -109,10 +111,8 @@ def copy(target: str, folder: Path, since: Path | None = None, as_of: datetime |
         if (follower := follower_of(target)) is not None:
             node, target = follower
             where = f" by node {node}, on its machine"
-    with opened(target, create=False) as db:
-        db.checkpoint(path, since and since.absolute(), as_of)
-    if path.exists():  # on this machine
-        _open_backup(path).close()
+    with opened(target, create=False) as db, progress("copying"):
+        db.checkpoint(path, since and since.absolute(), as_of, link)
     console().print(f"{name} is copied to {path}{where}", markup=False)
 
 
@@ -131,15 +131,14 @@ def time_of(text: str) -> datetime:
 def restore(backup: Path, folder: Path, time_text: str | None) -> None:
     """`time_text` is an ISO date and time, in UTC unless it has a zone. Raises InvalidArgument."""
     if time_text is None:
-        with _open_backup(backup) as db:
+        with _open_backup(backup) as db, progress("restoring"):
             db.checkpoint(folder.absolute())
-        _open_backup(folder).close()
         console().print(f"{backup} is copied to {folder.absolute()}", markup=False)
         return
     from phantomdb.core.backups.point_in_time import restore_as_of
 
     as_of = time_of(time_text)
-    with _open_backup(backup) as db:
+    with _open_backup(backup) as db, progress("restoring"):
         restore_as_of(db, folder.absolute(), as_of)
     console().print(f"{folder} has what {backup} had at {time_text}", markup=False)
 

@@ -64,8 +64,9 @@ async def checkpoint(
     path: str | os.PathLike[str],
     since: str | os.PathLike[str] | None = None,
     as_of: AsOf = None,
+    link: bool = False,
 ) -> None:
-    """Copies the database, as it is now or was at `as_of`, to `path` on the server's machine. `since` is an earlier
-    copy there, whose files it shares."""
+    """Backs the database up, as it is now or was at `as_of`, to `path` on the server's machine. `since` is an earlier
+    backup there, whose files it shares. With `link` it shares the database's files, and checks nothing."""
     arguments = [os.path.abspath(os.fspath(path)), since and os.path.abspath(os.fspath(since)), as_of]
-    await connection.call("database", "checkpoint", *arguments)
+    await connection.call("database", "checkpoint", *arguments, *([True] if link else []))

@@ -333,7 +333,7 @@ SECTIONS: dict[str, list[Call]] = {
             "database",
             {"checkpoint": WORD, "path": str},
             "`done`; on the server's machine",
-            optional={"earlier copy": str | None, "as of": AsOf},
+            optional={"earlier copy": str | None, "as of": AsOf, "link": bool},
         ),
         Call("copy_database", {}, "as `written`: the files of a copy", optional={"as of": AsOf}),
         Call(

@@ -209,9 +209,13 @@ def require_usable(options: ServerOptions) -> None:
     """Raises InvalidArgument if the files that options name cannot be used, before the server says that it serves."""
     tokens_of(options)
     if options.backup_to is not None:
-        from phantomdb.core.backups.places import place_at
+        from phantomdb.core.backups.places import Folder, place_at
 
-        place_at(options.backup_to)
+        if isinstance(place := place_at(options.backup_to), Folder):  # a bucket may be away for a while: see /ready
+            try:
+                place.require_writable()
+            except StorageError as error:
+                raise InvalidArgument(f"--backup-to: {error}") from None
     if options.graphql_operations is not None:
         from phantomdb.server.graphql.stored import watched_operations
 

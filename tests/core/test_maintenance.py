@@ -68,10 +68,10 @@ def test_a_checkpoint_of_an_empty_database_opens() -> None:
     assert state_of(disk, "/copy") == {}
 
 
-def test_a_checkpoint_shares_files(tmp_path: Path) -> None:
+def test_a_linked_checkpoint_shares_files(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db", value_threshold_bytes=64) as db:
         db.kv.put(b"a", b"1" * 1000)
-        db.checkpoint(tmp_path / "copy")
+        db.checkpoint(tmp_path / "copy", link=True)
         shared = [path for path in (tmp_path / "copy").iterdir() if path.suffix in (".table", ".values")]
         assert len(shared) == 2
         assert all(path.stat().st_nlink == 2 for path in shared)
@@ -87,13 +87,13 @@ def test_a_checkpoint_on_another_device_copies() -> None:
     disk = FaultyFileSystem(memory)
     disk.fail("link", errno=errno.EXDEV, count=None)
     with opened(disk) as db:
-        db.checkpoint("/copy")
+        db.checkpoint("/copy", link=True)
     assert state_of(memory, "/copy") == expected
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "fault", [("link", ".table"), ("pwrite", "MANIFEST"), ("sync_dir", "/copy"), ("rename", "CURRENT")]
+    "fault", [("pwrite", ".table"), ("pwrite", "MANIFEST"), ("sync_dir", "/copy"), ("rename", "CURRENT")]
 )
 def test_a_checkpoint_that_fails_leaves_an_empty_folder(fault: tuple[str, str]) -> None:
     memory, expected = build()

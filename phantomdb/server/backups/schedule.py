@@ -16,10 +16,19 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 from phantomdb.core.backups.contents import Contents
 from phantomdb.core.backups.places import PATIENCE_S, GivenPlaces, place_at
 from phantomdb.core.backups.writer import NoRoomForBase, Writer
-from phantomdb.core.errors import DiskFull, FeedLost, FileAlreadyExists, PhantomError, SnapshotTooOld, StorageError
+from phantomdb.core.errors import (
+    CorruptionError,
+    DiskFull,
+    FeedLost,
+    FileAlreadyExists,
+    PhantomError,
+    SnapshotTooOld,
+    StorageError,
+)
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.storage.history import note_home
 from phantomdb.core.storage.timestamps import moment_of
+from phantomdb.core.support import clock
 
 if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
@@ -53,9 +62,12 @@ class Schedule:
         self._failures = 0
         self._writer: Writer | None = None
         self._last: Writer | None = None  # stays after an error: it knows what the archive has
-        self._complete_at: float | None = None  # the archive has all that was committed before this time
+        self._complete_at: float | None = (
+            None  # the archive has all that was committed before this time, which is monotonic
+        )
+        self._failing_since_s = 0.0  # while there is an error
         self._changes_due_s = self._check_due_s = self._base_due_s = 0.0
-        self._base_error: str | None = None  # the place had no room for the last base; changes may go on
+        self._base_error: str | None = None  # the last base found no room, or damage; changes may go on
         self._has_ended_well = self._has_followed = False
         self._woken, self._ending = threading.Event(), threading.Event()
         self._thread = threading.Thread(target=self._run, name="phantomdb-backups", daemon=True)
@@ -85,6 +97,14 @@ class Schedule:
         member = None if self._host is None else self._host.member
         return member is None or (member.term.leads and member.is_sound)
 
+    @property
+    def has_failed_for_good(self) -> bool:
+        """Whether the error is more than a passing one: the backups are not known to be whole, or have been failing
+        for CHECK_EVERY intervals."""
+        patience_s = CHECK_EVERY * self.options.backup_changes_s
+        is_lasting = self._complete_at is None or time.monotonic() > self._failing_since_s + patience_s
+        return self.error is not None and is_lasting
+
     def contents(self) -> Contents:
         return Contents({}) if self._last is None else self._last.contents()
 
@@ -97,7 +117,7 @@ class Schedule:
     def age_s(self) -> float | None:
         """How much a restore would lack now. None: no backup is known."""
         if self._complete_at is not None:
-            return max(time.time() - self._complete_at, 0.0)
+            return time.monotonic() - self._complete_at
         return _age_s(spans[-1].last) if (spans := self.contents().spans()) else None
 
     def collect(self) -> Iterable[Metric]:
@@ -180,10 +200,10 @@ class Schedule:
             return True
         if time.monotonic() < self._base_due_s:
             return False
-        return writer.base is None or writer.needs_base or _age_s(writer.base.end) >= self.options.backup_every_s
+        return writer.base is None or writer.needs_base or writer.ages.of(writer.base) >= self.options.backup_every_s
 
     def _add_base(self, writer: Writer) -> None:
-        began, options = time.time(), self.options
+        began = time.monotonic()
         if writer.base is not None:
             self.loss = None
         self.is_base_running, self.is_base_wanted = True, False
@@ -192,13 +212,17 @@ class Schedule:
             writer.add_base(self._keep_up, None if member is None else cast("Member", member).group_backups.ask)
         except NoRoomForBase as error:
             self._note(DiskFull(f"{error}; make room there, or shorten --backup-keep-s"))
-            self._base_error = self.error
-            self._base_due_s = time.monotonic() + min(options.backup_every_s, CHECK_EVERY * options.backup_changes_s)
+            self._put_base_off()
             return
+        except CorruptionError as error:  # of the database: the uploads of commits must not hide it
+            self._note(error)
+            self._put_base_off()
+            self._drop_writer()
+            raise _Interrupted from None
         finally:
             self.is_base_running = False
         self._complete_at, self.error, self._base_error = max(began, self._complete_at or 0), None, None
-        log.info("backup", extra={"facts": {"to": self.place.name, "seconds": round(time.time() - began, 3)}})
+        log.info("backup", extra={"facts": {"to": self.place.name, "seconds": round(time.monotonic() - began, 3)}})
         try:
             writer.remove_outdated(self._keep_up)
         except FileAlreadyExists:
@@ -207,11 +231,16 @@ class Schedule:
             self._note(error)
             writer.add_changes()
 
+    def _put_base_off(self) -> None:
+        options, self._base_error = self.options, self.error
+        self._base_due_s = time.monotonic() + min(options.backup_every_s, CHECK_EVERY * options.backup_changes_s)
+
     def _keep_up(self) -> None:
         if self._ending.is_set() or not self.is_in_charge:
             raise _Interrupted
         if self._writer is not None and time.monotonic() >= self._changes_due_s:
-            self._changes_due_s, began = time.monotonic() + self.options.backup_changes_s, time.time()
+            began = time.monotonic()
+            self._changes_due_s = began + self.options.backup_changes_s
             self._writer.add_changes()
             if self._writer.base is None:
                 return
@@ -252,6 +281,8 @@ class Schedule:
         is_ours = isinstance(error, PhantomError)
         message = str(error) if is_ours else "internal error; the server's log has the traceback"
         self._failures += 1
+        if self.error is None:
+            self._failing_since_s = time.monotonic()
         if message != self.error:
             self._log(message, exc_info=not is_ours)
         self.error = message
@@ -297,4 +328,4 @@ def _times(options: ServerOptions) -> tuple[float, float, float]:
 
 
 def _age_s(timestamp: int) -> float:
-    return max(time.time() - moment_of(timestamp).timestamp(), 0.0)
+    return max(clock.unix_s() - moment_of(timestamp).timestamp(), 0.0)

@@ -743,7 +743,7 @@ class Calls(SessionCalls):
             self._written() as (number, download),
         ):
             folder = Path(private, "copy")  # a checkpoint's folder gets the permissions of the database's
-            self.database.checkpoint(folder, as_of=as_of)
+            self.database.checkpoint(folder, as_of=as_of, link=True)
             for path in sorted(folder.iterdir()):
                 self._interruption.check()
                 with path.open("rb") as file:

@@ -158,7 +158,7 @@ def test_pruning_keeps_the_files_that_retained_moments_need(
             moments.append(db.timestamp)
         writer.add_changes()
         place.write("notes.txt", b"somebody else's")
-        monkeypatch.setattr(writing, "clock_ts", lambda: moments[2] - 1)
+        monkeypatch.setattr(writer.ages, "of", lambda base: 0 if base.end < moments[2] else -1)
         writer.remove_outdated()
     assert sorted(file.kind for file in Contents(place.sizes()).files) == sorted(["base", "changes", "part"] * 2)
     assert "notes.txt" in place.sizes()

@@ -1,11 +1,8 @@
-"""Backups that share files, and databases as they were at a moment."""
+"""Single backups, sound or damaged, and databases as they were at a moment."""
 
 from __future__ import annotations
 
-import os
-import tempfile
 import time
-from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -16,20 +13,8 @@ from typer.testing import CliRunner
 import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.core.backups.point_in_time import restore_as_of
-from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, SnapshotTooOld
+from phantomdb.core.errors import CorruptionError, FileAlreadyExists, InvalidArgument, SnapshotTooOld
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
-
-DISKS = Path("/dev/shm"), Path("/var/tmp")
-
-
-@pytest.fixture
-def other_disk(tmp_path: Path) -> Iterator[Path]:
-    """Where hard links do not reach."""
-    others = [disk for disk in DISKS if disk.exists() and disk.stat().st_dev != tmp_path.stat().st_dev]
-    if not others:
-        pytest.skip("all is on one disk")
-    with tempfile.TemporaryDirectory(dir=others[0], prefix="phantomdb-") as folder:
-        yield Path(folder)
 
 
 def run(*arguments: Any) -> str:
@@ -42,23 +27,63 @@ def links(folder: Path) -> dict[str, int]:
     return {path.name: path.stat().st_nlink for path in folder.iterdir() if path.suffix in (".table", ".values")}
 
 
-def test_the_next_backup_on_another_disk_copies_only_what_is_new(tmp_path: Path, other_disk: Path) -> None:
-    with phantomdb.open(tmp_path / "db", value_threshold_bytes=64) as db:
-        db.kv.put(b"a", b"1" * 1000)
-    first, second, third = (other_disk / name for name in ("1", "2", "3"))
-    run("backup", tmp_path / "db", first)
-    before = links(first)
-    assert set(before.values()) == {1}, "copied"
-    with phantomdb.open(tmp_path / "db", value_threshold_bytes=64) as db:
+def damage(file: Path) -> None:
+    data = bytearray(file.read_bytes())
+    data[len(data) // 3] ^= 1
+    file.write_bytes(data)
+
+
+@pytest.fixture
+def folder(tmp_path: Path) -> Path:
+    with phantomdb.open(tmp_path / "db", value_threshold_bytes=64, retention_s=100) as db:
+        db.kv.put(b"a", bytes(range(256)) * 4)
+    return tmp_path / "db"
+
+
+def test_a_backup_and_its_restore_share_no_sector_but_a_copy_does(folder: Path, tmp_path: Path) -> None:
+    run("backup", folder, tmp_path / "backup")
+    run("restore", tmp_path / "backup", tmp_path / "restored")
+    assert [*links(tmp_path / "backup").values()] == [1, 1]
+    run("copy", folder, tmp_path / "copy")
+    assert [*links(tmp_path / "copy").values()] == [2, 2]
+
+
+@pytest.mark.parametrize("kind", ["*.table", "*.values"])
+def test_a_damaged_database_gives_no_backup(folder: Path, tmp_path: Path, kind: str) -> None:
+    with phantomdb.open(folder) as db:
+        damage(*folder.glob(kind))
+        with pytest.raises(CorruptionError, match="nothing was copied"):
+            db.checkpoint(tmp_path / "backup")
+    assert [*(tmp_path / "backup").iterdir()] == []
+
+
+@pytest.mark.parametrize("harm", [damage, lambda file: file.write_bytes(file.read_bytes()[:-3])], ids=["bit", "cut"])
+@pytest.mark.parametrize("kind", ["*.table", "*.values", "MANIFEST-*", "OPTIONS"])
+@pytest.mark.parametrize("has_time", [False, True])
+def test_a_damaged_backup_is_not_restored(folder: Path, tmp_path: Path, kind: str, harm: Any, has_time: bool) -> None:
+    with phantomdb.open(folder) as db:
+        at = ["--at", datetime.now(UTC).isoformat()] if has_time else []
+        db.kv.put(b"later", b"")
+        db.checkpoint(tmp_path / "backup")
+    harm(max((tmp_path / "backup").glob(kind)))
+    done = CliRunner().invoke(app, ["restore", str(tmp_path / "backup"), str(tmp_path / "new"), *at])
+    assert isinstance(done.exception, CorruptionError) and [*tmp_path.glob("new/*")] == []
+
+
+def test_the_next_backup_shares_only_sound_files_that_are_not_the_databases(folder: Path, tmp_path: Path) -> None:
+    first, second, third = (tmp_path / name for name in "123")
+    run("copy", folder, tmp_path / "linked")
+    run("backup", folder, first, "--since", tmp_path / "linked")
+    assert {*links(first).values()} == {1}
+    [name] = (name for name in links(first) if name.endswith(".values"))
+    with phantomdb.open(folder) as db:
         db.kv.put(b"b", b"2" * 1000)
         db.checkpoint(second, since=first)
-        (name,) = (name for name in before if name.endswith(".values"))
-        os.utime(second / name, (0, 0))  # another file that has its name and size
+        damage(second / name)
         db.checkpoint(third, since=second)
     assert links(first)[name] == 2 and links(third)[name] == 1
-    assert {**links(second), **before}.keys() == links(second).keys() > before.keys()
-    with phantomdb.open(second, read_only=True) as copy:
-        assert dict(copy.kv.scan()) == {b"a": b"1" * 1000, b"b": b"2" * 1000}
+    with phantomdb.open(third, read_only=True) as copy:
+        assert dict(copy.kv.scan()) == {b"a": bytes(range(256)) * 4, b"b": b"2" * 1000}
 
 
 def everything(db: phantomdb.Database) -> Any:

@@ -29,6 +29,7 @@ from phantomdb.core.storage.history import database_of, history_of, save
 from phantomdb.core.storage.limits import FORMAT_OF_LARGE_VALUES, KV_PREFIX
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.storage.transactions import KeyTransaction, run
+from phantomdb.core.storage.verification import verify_store
 from phantomdb.core.tables.sharding_rules import has_groups, rules_of, write_rules
 
 NOTE = b"restoring"  # its value: the restore's own random number, and the catalog's version
@@ -73,6 +74,7 @@ class Restoring:
                 "the older version cannot read the rows of this backup: upgrade all nodes, then run phantomdb cluster "
                 "finalize"
             )
+        verify_store(backup.store)  # before the cluster has any of it
         self.done, self.total = 0, sum(table.raw_bytes for table in backup.store.tree.tables())
         commit = partial(
             run, partial(KeyTransaction, database.store, CATALOG_PREFIX, "serializable"), timeout_s=TIMEOUT_S
