@@ -7,7 +7,7 @@ import io
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from types import TracebackType
-from typing import IO, TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
+from typing import IO, TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from phantomdb.core._ext.rows.result_cursor import ResultCursor
 from phantomdb.core.database import Database
@@ -247,6 +247,10 @@ class _Encoded:
         return len(data)
 
 
+class _NoRowid(NotSupportedError, AttributeError):
+    """PEP 249 has programs test for its optional attributes by hasattr(), or by catching NotSupportedError."""
+
+
 lead(Connection, CONNECTION)
 
 
@@ -255,7 +259,11 @@ class Cursor(ResultCursor):
 
     __slots__ = ()
     connection: Connection
-    lastrowid: ClassVar[None] = None  # keys may have any type: use RETURNING
+
+    @property
+    def lastrowid(self) -> NoReturn:
+        """Raises NotSupportedError: rows have no rowid, and None would be stored as a key. Use RETURNING."""
+        raise _NoRowid("there is no lastrowid: write INSERT ... RETURNING id, and fetch the key by fetchone()")
 
     def executemany(self, operation: str, rows: Iterable[Parameters]) -> Cursor:
         """Runs a statement that changes rows once for each row of parameters: all or none."""

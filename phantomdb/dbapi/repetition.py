@@ -67,8 +67,8 @@ class History(KeptCalls):
         if self.calls is None or self._session.has_changed_locks:
             return False
         return all(
-            (isinstance(result, int) or result.tag in _TAGS) and "advisory" not in text.lower() and _stays_inside(text)
-            for _, text, _, result in self.calls
+            (isinstance(result, int) or result.tag in _TAGS) and _stays_inside(text)
+            for _, text, _, result, _ in self.calls
         )
 
     def _again(self, last: Callable[[], T], conflict: RetryableConflict) -> T:
@@ -79,7 +79,7 @@ class History(KeptCalls):
             nonlocal has_changed
             self._session.begin()
             try:
-                if all(_is_same(execute(text, values), before) for execute, text, values, before in self.calls or ()):
+                if all(_is_same(execute(text, values), *before) for execute, text, values, *before in self.calls or ()):
                     return last()
             except RetryableConflict:
                 raise
@@ -104,11 +104,11 @@ def _stays_inside(text: str) -> bool:
     return not ends_in_between and Effect.COPIES not in effects
 
 
-def _is_same(result: Any, before: Any) -> bool:
+def _is_same(result: Any, before: Any, rows: object) -> bool:
     if isinstance(before, int):
         return bool(result == before)
     return (
         result.row_count == before.row_count
         and result.names == before.names
-        and (not before.has_rows or result._all() == before._all())
+        and (not before.has_rows or result._all() == (rows or []))
     )

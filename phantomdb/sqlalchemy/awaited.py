@@ -182,7 +182,7 @@ class _Cursor:
         return self._cursor.rowcount
 
     @property
-    def lastrowid(self) -> None:
+    def lastrowid(self) -> object:
         return self._cursor.lastrowid
 
     @property

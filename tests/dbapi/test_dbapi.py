@@ -7,6 +7,7 @@ import datetime
 import io
 import threading
 from collections.abc import Iterator
+from contextlib import closing
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
@@ -502,7 +503,7 @@ def test_optional_methods_answer_or_refuse(connection: dbapi.Connection) -> None
     cursor = connection.execute("SELECT 1 AS a")
     cursor.setinputsizes([1])
     cursor.setoutputsize(1)
-    assert cursor.nextset() is None and cursor.lastrowid is None and cursor.connection is connection
+    assert cursor.nextset() is None and cursor.connection is connection
     with pytest.raises(dbapi.NotSupportedError):
         cursor.callproc("f")
     assert cursor.arrow().to_pydict() == {"a": [1]}
@@ -565,3 +566,11 @@ def test_a_database_in_memory_closes_with_its_last_connection() -> None:
     with dbapi.connect(":memory:tests") as later, pytest.raises(dbapi.ProgrammingError):
         later.execute("SELECT * FROM item")
     later.close()
+
+
+def test_lastrowid_is_refused_with_advice_instead_of_being_none() -> None:
+    with closing(dbapi.connect(":memory:")) as connection:
+        cursor = connection.execute("CREATE TABLE orders (id serial PRIMARY KEY); INSERT INTO orders DEFAULT VALUES")
+        with pytest.raises(dbapi.NotSupportedError, match="RETURNING"):
+            _ = cursor.lastrowid
+        assert not hasattr(cursor, "lastrowid")

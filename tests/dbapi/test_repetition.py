@@ -167,7 +167,9 @@ def count_with_threads(url: str) -> None:
     engine.dispose()
 
 
-@pytest.mark.parametrize(("call", "left"), [("pg_advisory_lock", 3), ("pg_advisory_unlock", 1), ("abs", 2)])
+@pytest.mark.parametrize(
+    ("call", "left"), [("pg_advisory_lock", 3), ("pg_advisory_unlock", 1), ("pg_advisory_xact_lock", 2), ("abs", 2)]
+)
 def test_a_lock_that_a_function_takes_or_releases_is_not_replayed(pair: Pair, call: str, left: int) -> None:
     one, two = pair
     one.execute(f"CREATE FUNCTION hidden() RETURNS int LANGUAGE plpgsql AS 'BEGIN PERFORM {call}(7); RETURN 1; END'")
@@ -180,3 +182,46 @@ def test_a_lock_that_a_function_takes_or_releases_is_not_replayed(pair: Pair, ca
         one.commit()
     one.rollback()
     assert sum(one.execute("SELECT pg_advisory_unlock(7)").fetchall() == [(True,)] for _ in range(5)) == left
+
+
+def test_a_replay_writes_the_values_that_the_parameters_had(pair: Pair) -> None:
+    one, two = pair
+    one.execute("CREATE TABLE kept (id int PRIMARY KEY, path text[], note jsonb, data bytea)")
+    one.commit()
+    one.execute(BUMP)
+    path, note, data = [], {"seen": []}, bytearray(b"0")
+    row = [0, path, note, memoryview(data)]
+    for number in (1, 2):
+        row[0], data[0] = number, number
+        path.append(str(number))
+        note["seen"].append(number)
+        one.execute("INSERT INTO kept VALUES (?, ?, ?, ?)", row)
+    one.executemany("UPDATE kept SET id = -id WHERE id = ?", [row := [2]])
+    row[0] = 1
+    change(two)
+    one.commit()
+    assert one.execute("SELECT * FROM kept ORDER BY id").fetchall() == [
+        (-2, ["1", "2"], {"seen": [1, 2]}, b"\2"),
+        (1, ["1"], {"seen": [1]}, b"\1"),
+    ]
+
+
+def test_a_result_that_the_program_has_changed_hides_no_conflict(pair: Pair) -> None:
+    one, two = pair
+    one.execute("CREATE TABLE tally AS SELECT 1 AS id, ARRAY[0] AS counts")
+    one.commit()
+    for connection in (one, two):
+        (counts,) = connection.execute("SELECT counts FROM tally").fetchone()
+        counts[0] += 1
+        connection.execute("UPDATE tally SET counts = ?", [counts])
+    two.commit()
+    with pytest.raises(dbapi.OperationalError):
+        one.commit()
+
+
+def test_a_word_in_the_text_does_not_prevent_a_replay(pair: Pair) -> None:
+    one, two = pair
+    one.execute("UPDATE item AS security_advisory SET n = n + 1 WHERE id = 1")
+    change(two)
+    one.commit()
+    assert rows(one) == [(1, 11), (2, 0)]

@@ -7,11 +7,16 @@ from phantomdb.core.query.result import Result
 from phantomdb.core.values import Type
 
 _T = TypeVar("_T", Result, int)
+_V = TypeVar("_V")
+
+def copied(value: _V) -> _V:
+    """A deep copy of parameters or rows. Raises TypeError for what cannot be copied, and for a data frame."""
 
 class KeptCalls:
     """The base of History (phantomdb/dbapi/repetition.py), which has `recovered(error, call)`."""
 
-    calls: list[tuple[Callable[[str, Any], Any], str, Any, Any]] | None  # the arguments of run(), and its result
+    # The arguments of run(), its result, and that result's rows. Parameters and rows are copies.
+    calls: list[tuple[Callable[[str, Any], Any], str, Any, Any, Any]] | None
     def run(self, execute: Callable[[str, Any], _T], operation: str, parameters: Any) -> _T:
         """Runs a statement and keeps the call. `calls` becomes None if they are too many, or a result is large."""
 

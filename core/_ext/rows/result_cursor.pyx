@@ -2,7 +2,11 @@
 cimport cython
 from cpython.object cimport PyObject
 
+from copy import deepcopy
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
 from functools import partial
+from uuid import UUID
 
 from .result_fields cimport ResultFields, TextRuns, recycle
 
@@ -13,6 +17,32 @@ cdef enum:
 
 cdef inline bint has_names(ResultFields result) except -1:
     return len(<tuple> result.names) != 0 if type(result.names) is tuple else bool(result.names)
+
+
+cdef frozenset IMMUTABLE = frozenset((type(None), bool, int, float, str, bytes, Decimal, date, datetime, time,
+                                      timedelta, UUID))
+
+
+cpdef object copied(value):
+    """A deep copy of parameters or rows, which the program may change later. Raises TypeError for what cannot be
+    copied, such as a file, and for a data frame, which may be large."""
+    kind = type(value)
+    if kind in IMMUTABLE:
+        return value
+    if kind is tuple:
+        for item in <tuple> value:
+            if type(item) not in IMMUTABLE:
+                return tuple([copied(one) for one in <tuple> value])
+        return value
+    if kind is list:
+        return [copied(item) for item in <list> value]
+    if kind is dict:
+        return {key: copied(item) for key, item in (<dict> value).items()}
+    if kind is memoryview:
+        return value.tobytes()
+    if hasattr(kind, "__arrow_c_stream__"):
+        raise TypeError("a data frame is not copied")
+    return deepcopy(value)
 
 
 cdef class KeptCalls:
@@ -27,7 +57,11 @@ cdef class KeptCalls:
             result = self.recovered(error, partial(execute, operation, parameters))
         if self.calls is not None and len(self.calls) < MAX_STATEMENTS and (type(result) is int or (
                 (<ResultFields?> result)._source is None and (<ResultFields> result).row_count <= MAX_ROWS)):
-            self.calls.append((execute, operation, parameters, result))
+            try:
+                rows = None if type(result) is int else copied((<ResultFields> result)._rows)
+                self.calls.append((execute, operation, copied(parameters), result, rows))
+            except Exception:                            # whatever a class's own copying raises
+                self.calls = None
         else:
             self.calls = None
         return result

@@ -173,6 +173,7 @@ class SessionLocks(Struct, eq=False):
         is_taken = transaction.term.locks.try_acquire(owner, target, mode)
         if waits and not is_taken:
             is_taken = self._wait(owner, target, mode)
+        session.advisory_holder.has_changed |= is_taken
         if is_taken and not is_local:
             session.advisory_holder.count(transaction.term, target, mode)
         if is_taken and (repetition := session.repetition) is not None:

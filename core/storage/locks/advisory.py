@@ -28,8 +28,8 @@ class Term(Protocol):
 class AdvisoryHolder:
     """A session as a holder of locks, with the functions and triggers that run in it. The locks are released when the
     holder is garbage collected. `term` is the term that has granted them, or None if it holds none.
-    `has_changed`: it has taken or released one since the session's last transaction began. `on_loss` is called when a
-    claim has failed, and must neither block nor raise."""
+    `has_changed`: the session has taken or released an advisory lock of any duration since its last transaction began.
+    `on_loss` is called when a claim has failed, and must neither block nor raise."""
 
     __slots__ = ("__weakref__", "_counts", "_is_claimed", "_mutex", "has_changed", "on_loss", "owner", "term")
 
