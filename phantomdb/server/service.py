@@ -29,7 +29,7 @@ from starlette.requests import HTTPConnection, Request
 from phantomdb.core import context
 from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
 from phantomdb.core.activity.backends import Backends
-from phantomdb.core.errors import DatabaseClosed, PhantomError
+from phantomdb.core.errors import CommitUnknown, DatabaseClosed, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.frontends import frontend
 from phantomdb.core.python_functions.context import Context, call_with_context
@@ -43,7 +43,7 @@ from phantomdb.server.admission.quotas import Capacity, Place, Quota
 from phantomdb.server.admission.turns import Turn
 from phantomdb.server.apps import login_hook_of
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT, Callers
-from phantomdb.server.cluster.request_term import OnlyReads, in_term
+from phantomdb.server.cluster.request_term import OnlyReads, in_term, truthful
 from phantomdb.server.failures import Forbidden
 from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.declared import route_of
@@ -256,7 +256,7 @@ class Service:
         future = loop.run_in_executor(self.pool, work)
         future.add_done_callback(lambda _: turn.end())
         future.add_done_callback(lambda _: account())
-        return await self.result_of(future, cancellation, _never, self.timeout_s(caller))
+        return await self.result_of(future, cancellation, _never, self.timeout_s(caller), may_write=False)
 
     async def run(
         self,
@@ -310,7 +310,7 @@ class Service:
         cancellation.deadline = time.monotonic() + limit_s
         future = asyncio.get_running_loop().run_in_executor(self.pool, request_session.work, work, turn)
         future.add_done_callback(ended)
-        return await self.result_of(future, cancellation, left, limit_s)
+        return await self.result_of(future, cancellation, left, limit_s, may_write=not caller.is_reader)
 
     async def run_here(self, caller: Caller, work: Callable[[], T]) -> T:
         """Run work() in a thread without a session, so that a follower can run it too. Raises Overloaded and the errors
@@ -350,11 +350,11 @@ class Service:
         return turn
 
     async def result_of(
-        self, future: asyncio.Future[T], cancellation: Cancellation, left: Left, limit_s: float | None = None
+        self, future: asyncio.Future[T], cancellation: Cancellation, left: Left, limit_s: float, *, may_write: bool
     ) -> T:
-        """Wait for a thread's result. Its statement is cancelled when the time is over or the client leaves."""
+        """Wait for a thread's result. Its statement is cancelled when the time is over or the client leaves. If it
+        does not stop, work that `may_write` raises CommitUnknown."""
         leaving: asyncio.Task[None] | None = None
-        limit_s = self.limits.request_timeout_s if limit_s is None else limit_s
         is_late = False
         future.add_done_callback(_forget)  # it may fail after the wait has ended
         try:
@@ -370,9 +370,8 @@ class Service:
                 cancellation.cancel()
                 await asyncio.wait((future,), timeout=GRACE_S)
         if not future.done():
-            raise StatementTimeout(
-                "the request took too long and could not be stopped; what it changes may yet be committed"
-            )
+            late = "the request took too long and could not be stopped"
+            raise CommitUnknown(f"{late}; what it changes may be committed") if may_write else StatementTimeout(late)
         try:
             return future.result()
         except StatementCancelled as error:
@@ -491,6 +490,7 @@ class RequestSession:
             # for reads outside a statement, such as a document cursor's
             with (
                 in_term(self._term, session, self._cancellation),
+                truthful(session),
                 context.use(context.StatementContext(cancellation=self._cancellation)),
             ):
                 if self._target.is_named and self._lease is None:
@@ -583,7 +583,9 @@ class Flow(Generic[T]):
             self._is_begun = True
             self._service.flows.add(self)
             self._service.pool.submit(self._run)
-        return await self._service.result_of(future, self._cancellation, left, limit_s)
+        return await self._service.result_of(
+            future, self._cancellation, left, limit_s, may_write=not self._caller.is_reader
+        )
 
     def check(self) -> None:
         """Raise the error that ended the flow between two items, if any."""

@@ -240,10 +240,9 @@ def test_rows_that_do_not_fit_the_class_are_refused(local, columns, cls, error):
         local.sql(f"SELECT {columns} FROM item").into(cls)
 
 
-def test_dicts_warns_when_it_loses_a_column(db):
-    with pytest.warns(UserWarning, match='several columns are called "a"') as caught:
-        assert db.sql("SELECT 1 AS a, 2 AS a").dicts() == [{"a": 2}]
-    assert caught[0].filename == __file__
+def test_dicts_refuses_to_lose_a_column(db):
+    with pytest.raises(phantomdb.errors.DuplicateColumn, match='several columns are called "a"'):
+        db.sql("SELECT 1 AS a, 2 AS a").dicts()
 
 
 # -------------------------------------------------------------------- executemany, lists of dicts

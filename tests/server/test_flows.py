@@ -138,11 +138,32 @@ def test_a_transaction_spans_several_requests(client: Client) -> None:
     client.sql("PREPARE a AS SELECT count(*) FROM number WHERE n < $1", headers=headers)
     assert client.rows("EXECUTE a(0)", headers=headers) == [[1]]
     assert client.rows("SELECT count(*) FROM number WHERE n < 0") == [[0]]
-    found = client.sql("SELECT n FROM number", headers=headers, limit=10)
-    assert (found["next"], found["truncated"], len(found["rows"])) == (None, True, 10)
     assert end(client, headers, "commit").json() == {"status": "committed"}
     assert client.rows("DELETE FROM number WHERE n < 0 RETURNING t") == [["new"]]
     assert client.sql("SELECT 1", headers=headers, status=404)["code"] == "not_found"
+
+
+@pytest.mark.slow
+def test_a_result_in_a_transaction_has_all_its_pages(client: Client) -> None:
+    headers = begin(client)
+    client.sql("INSERT INTO number VALUES (0, 'new')", headers=headers)
+    rows = client.sql("SELECT n FROM number ORDER BY n", headers=headers)
+    documents = client.post("/collections/number/find", json={"sort": {"_id": 1}}, headers=headers).json()
+    client.sql("DELETE FROM number WHERE n < 20", headers=headers)  # the transaction goes on meanwhile
+    assert end(client, headers, "rollback").status_code == 200
+    for page, field, number_of in (
+        (rows, "rows", lambda row: row[0]),
+        (documents, "documents", lambda one: one["_id"]),
+    ):
+        items = list(page[field])
+        while page["next"]:
+            page = client.get(page["next"]).json()
+            items += page[field]
+        assert list(map(number_of, items)) == list(range(ROWS + 1))
+
+
+def test_rows_without_columns_are_answered(client: Client) -> None:
+    assert client.rows("SELECT FROM number WHERE n < 3") == [[], []]
 
 
 def test_a_conflict_or_failure_undoes_the_transaction(client: Client) -> None:

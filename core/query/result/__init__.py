@@ -45,7 +45,7 @@ class Result(ResultFields):
     @property
     def has_rows(self) -> bool:
         """Whether the statement is of a kind that returns rows, even if it returned none."""
-        return bool(self.names) or self._source is not None
+        return bool(self.names or self._rows) or self._source is not None  # SELECT FROM has rows without columns
 
     def _all(self) -> list[Row]:
         if self._rows is None:
@@ -128,11 +128,11 @@ class Result(ResultFields):
         return rows[0][0] if rows else None
 
     def dicts(self) -> list[dict[str, Any]]:
-        """All rows as dictionaries by column name. Of columns with the same name the last one wins, with a warning."""
+        """All rows as dictionaries by column name. Raises DuplicateColumn if columns share a name."""
         if len(set(self.names)) < len(self.names):
-            from phantomdb.core.query.result.objects import warn_of_lost_columns
+            from phantomdb.core.query.result.objects import require_distinct
 
-            warn_of_lost_columns(self.names)
+            require_distinct(self.names)
         return [dict(zip(self.names, row, strict=True)) for row in self._all()]
 
     def into(self, cls: type[T]) -> list[T]:

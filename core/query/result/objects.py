@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import warnings
 from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import TypeVar, cast
@@ -18,16 +17,10 @@ T = TypeVar("T")
 Row = tuple[object, ...]
 
 
-def _repeated(names: Sequence[str]) -> str:
-    return ", ".join(f'"{name}"' for name, count in Counter(names).items() if count > 1)
-
-
-def warn_of_lost_columns(names: Sequence[str]) -> None:
-    """Warns the caller of dicts() that columns share a name. Programs rely on the last of them, so this is no error."""
-    warnings.warn(
-        f"several columns are called {_repeated(names)}, and dicts() keeps only the last; name them with AS",
-        stacklevel=3,
-    )
+def require_distinct(names: Sequence[str]) -> None:
+    """Raises DuplicateColumn if columns share a name: a row that is read by names would lose all but one of them."""
+    if repeated := ", ".join(f'"{name}"' for name, count in Counter(names).items() if count > 1):
+        raise DuplicateColumn(f"several columns are called {repeated}; name them with AS")
 
 
 def objects_of(cls: type[T], names: Sequence[str], types: Sequence[Type], rows: Sequence[Row]) -> list[T]:
@@ -35,8 +28,7 @@ def objects_of(cls: type[T], names: Sequence[str], types: Sequence[Type], rows: 
     untyped: object = cls  # programs need not be typed
     if not isinstance(untyped, type):
         raise InvalidArgument(f"into() takes a class, not {cls!r}")
-    if repeated := _repeated(names):
-        raise DuplicateColumn(f"several columns are called {repeated}; name them with AS")
+    require_distinct(names)
     if issubclass(cls, msgspec.Struct):
         return cast("list[T]", _structs(cls, names, _plain(types, rows)))
     validate: Callable[[dict[str, object]], T] | None = getattr(cls, "model_validate", None)

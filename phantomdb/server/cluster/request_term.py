@@ -1,4 +1,4 @@
-"""A request runs in one term, and its error tells truly whether it may be sent again."""
+"""The error of a request tells truly whether it may be sent again. In a cluster the request runs in one term."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from collections.abc import Container, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors import CommitUnknown, GroupUnavailable, NotLeader
-from phantomdb.core.errors.statements import StatementCancelled
+from phantomdb.core.errors import CommitUnknown, DatabaseClosed, GroupUnavailable, NotLeader
+from phantomdb.core.errors.statements import MemoryBudgetExceeded, StatementCancelled
 from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 class Effects:
     """The commit hooks of a request. They note whether it has committed any write, and refuse one after its term."""
 
-    def __init__(self, term: Term) -> None:
+    def __init__(self, term: Term | None) -> None:
         self._term, self._had_any = term, False
         self._last: TransactionCore | None = None
 
@@ -30,6 +30,8 @@ class Effects:
 
     def raise_among(self, codes: Container[object]) -> None:
         """Raises for in_term() if these errors of a GraphQL response come from the loss of the leader."""
+        if self._term is None:
+            return
         if NotLeader.code in codes:
             raise NotLeader
         if StatementCancelled.code in codes and self._term.is_over:
@@ -41,7 +43,7 @@ class Effects:
     def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
         core = transaction.core if isinstance(transaction, KeyTransaction) else transaction
         if core.write_count:
-            if self._term.is_over:
+            if self._term is not None and self._term.is_over:
                 raise NotLeader
             self._had_any, self._last = self.are_any, core
         return False
@@ -63,6 +65,21 @@ def needs(term: Term, session: Session) -> bool:
     """Whether the session's running statement has to stop when the term ends. That of a follower outside a transaction
     goes on, as long as it only reads: see Effects."""
     return not term.is_remote or session.in_transaction or session.advisory_holder.is_lost
+
+
+@contextmanager
+def truthful(session: Session) -> Iterator[None]:
+    """The errors with which a server stops a request mean "rolled back". If the block has committed a write, this
+    raises CommitUnknown in their place."""
+    hooks = session.commits = session.commits or Effects(None)
+    try:
+        yield
+    except (StatementCancelled, MemoryBudgetExceeded, DatabaseClosed) as error:
+        if isinstance(hooks, Effects) and hooks.are_any:
+            raise CommitUnknown(
+                f"the request was stopped when it had taken effect, wholly or in part: {error}"
+            ) from None
+        raise
 
 
 @contextmanager

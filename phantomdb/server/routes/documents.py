@@ -244,7 +244,7 @@ def _documents(
         while True:
             text, _, ahead = pages.fill(partial(fetch, documents), ahead, encode)
             page = msgspec.json.encode({"documents": text, **pages.after(number, bool(ahead))})
-            if not (ahead and pages.is_alone):
+            if not ahead:
                 return page
             give(page)
             number += 1

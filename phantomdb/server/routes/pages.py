@@ -3,21 +3,25 @@
     POST /sql --> {"rows", "next": "/pages/TOKEN/2"}        GET /pages/TOKEN/2 --> {"rows", "next": "/pages/TOKEN/3"}
 
 Memory holds one page, however large the result. The statement stays open while there are more pages, so all come from
-one snapshot. The latest page can be fetched again in case it was lost.
+one snapshot. The latest page can be fetched again in case it was lost. In a client's transaction an open statement
+would block the other requests, so there all pages are computed at once, and wait in a temporary file.
 """
 
 from __future__ import annotations
 
 import asyncio
+import os
 import secrets
+import tempfile
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import IO, TYPE_CHECKING, Any
 
 import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
 
+from phantomdb.core.errors import LimitExceeded
 from phantomdb.server.admission.quotas import readers_part
 from phantomdb.server.failures import NotFound
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
@@ -56,7 +60,9 @@ class Pages:
         node = "" if member is None else f"{member.replica}."  # see relay.py
         self._token = node + call.service.token_prefix + secrets.token_urlsafe(16)
         self._address = f"{call.request.scope.get('root_path', '')}/pages/{self._token}"
-        self._flow: Flow[bytes] = Flow(call.service, call.request, lambda session, give: work(session, self, give))
+        self._flow: Flow[bytes] = Flow(call.service, call.request, partial(self._compute, work))
+        self._file: IO[bytes] | None = None
+        self._ends = [0]  # of the pages in that file
         self._number, self._text = 0, b""
         self._timer: asyncio.TimerHandle | None = None
 
@@ -67,15 +73,22 @@ class Pages:
         """Raises NotFound unless it is the next page or the latest one."""
         if number == self._number and self._text:
             return self._text
-        if number != self._number + 1 or self._flow.is_ended:
+        is_stored = self._flow.is_ended and number < len(self._ends)
+        if number != self._number + 1 or (self._flow.is_ended and not is_stored):
             raise NotFound("this page has been read; pages must be read in order")
         if self._timer is not None:
             self._timer.cancel()
         self._number, self._text = number, b""
         cursors = self._service.cursors
         cursors.pop(self._token, None)
-        self._text = await self._flow.next(partial(left, request))
-        if number > 1 or not self._flow.is_ended:
+        try:
+            self._text = await (
+                asyncio.to_thread(self._stored, number) if is_stored else self._flow.next(partial(left, request))
+            )
+        except BaseException:
+            self.close()
+            raise
+        if number > 1 or not self._flow.is_ended or self._file is not None:
             self._make_room()
             cursors[self._token] = self  # the newest is the last
             self._timer = asyncio.get_running_loop().call_later(self._service.options.page_lease_s, self.close)
@@ -103,24 +116,56 @@ class Pages:
         if self._timer is not None:
             self._timer.cancel()
         self._flow.close()
+        if self._file is not None:
+            self._file.close()
 
     def is_for(self, caller: Caller) -> bool:
         return caller == self._caller
 
     # ---- in the thread
 
+    def _compute(
+        self,
+        work: Callable[[Session, Pages, Callable[[bytes], None]], bytes],
+        session: Session,
+        give: Callable[[bytes], None],
+    ) -> bytes:
+        """Returns the last page, or in a transaction the first."""
+        if self.is_alone:
+            return work(session, self, give)
+        last = work(session, self, partial(self._store, session))
+        if self._file is None:
+            return last
+        self._store(session, last)
+        return self._stored(1)
+
+    def _store(self, session: Session, page: bytes) -> None:
+        if session.within is not None:
+            session.within.check()
+        try:
+            if self._file is None:
+                folder = session.engine.store.options.temporary_folder
+                self._file = tempfile.TemporaryFile(dir=folder)  # noqa: SIM115  close() ends it
+            self._file.write(page)
+            self._file.flush()
+        except OSError as error:
+            session.fail()  # the statement may have changed rows
+            raise LimitExceeded(f"there is no room for the pages of this result: {error}") from None
+        self._ends.append(self._ends[-1] + len(page))
+
+    def _stored(self, number: int) -> bytes:
+        assert self._file is not None
+        start, end = self._ends[number - 1 : number + 1]
+        return os.pread(self._file.fileno(), end - start, start)
+
     @property
     def is_alone(self) -> bool:
-        """Whether the request is outside a client's transaction. Inside one there is only a first page, because an open
-        statement would block the transaction's other requests."""
+        """Whether the request is outside a client's transaction."""
         return self._flow.lease is None
 
     def after(self, number: int, has_more: bool) -> dict[str, object]:
         """The fields of a page that refer to the next one."""
-        return {
-            "next": f"{self._address}/{number + 1}" if has_more and self.is_alone else None,
-            "truncated": has_more and not self.is_alone,
-        }
+        return {"next": f"{self._address}/{number + 1}" if has_more else None, "truncated": False}
 
     def fill(
         self, fetch: Callable[[int], list[Any]], ahead: list[Any], encode: Callable[[list[Any]], bytes]

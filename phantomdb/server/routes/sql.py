@@ -54,8 +54,7 @@ class Column(msgspec.Struct):
 
 class Rows(msgspec.Struct):
     """The result of the last statement in the text. `row_count`: the rows that were changed, or that are in this
-    answer. `next`: the URL of the next page, or null. `truncated`: there are more rows, but a transaction has no
-    pages."""
+    answer. `next`: the URL of the next page, or null. `truncated`: always false."""
 
     columns: list[Column]
     rows: list[list[Any]]
@@ -136,7 +135,8 @@ def _paged(body: Statement) -> Callable[[Session, Pages, Callable[[bytes], None]
             notices = session.frontend("sql").notices
             columns = [Column(name, str(type_)) for name, type_ in zip(rows.names, rows.types, strict=True)]
             convert = row_converter([_converter(type_, body) for type_ in rows.types])
-            number, ahead = 1, rows.fetchmany(1) if columns else []
+            has_rows = getattr(rows, "has_rows", True)
+            number, ahead = 1, rows.fetchmany(1) if has_rows else []
             while True:
                 texts, count, ahead = pages.fill(
                     rows.fetchmany, ahead, lambda some: encode(some if convert is None else convert.rows(some))
@@ -145,14 +145,14 @@ def _paged(body: Statement) -> Callable[[Session, Pages, Callable[[bytes], None]
                     {
                         "columns": columns,
                         "rows": texts,
-                        "row_count": count if columns else max(0, getattr(rows, "row_count", 0)),
+                        "row_count": count if has_rows else max(0, getattr(rows, "row_count", 0)),
                         "tag": getattr(rows, "tag", "") or "SELECT",
                         "time_ms": round((time.perf_counter() - started) * 1000, 3),
                         "notices": list(map(str, notices)),
                         **pages.after(number, bool(ahead)),
                     }
                 )
-                if not (ahead and pages.is_alone):
+                if not ahead:
                     return page
                 give(page)
                 started, number = time.perf_counter(), number + 1
