@@ -2,28 +2,30 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import threading
-import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar, Unpack, overload
 
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.upkeep import NO_UPKEEP
-from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError
+from phantomdb.core.errors import DatabaseClosed, InvalidArgument
+from phantomdb.core.errors.statements import InvalidTransactionState
 from phantomdb.core.instance import MEMORY, Use, use
 from phantomdb.core.methods import SessionMethods
 from phantomdb.core.options import Options
 from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role, claims_text, role_named
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
-from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, run
+from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, TransactionKeyValue, run
+from phantomdb.core.support.blocks import enclosing
 from phantomdb.core.support.hints import DATABASE, KEY_VALUE, hide, lead, missing
 from phantomdb.core.support.resource import Resource
 from phantomdb.core.support.thread_locals import inherited_local
+from phantomdb.core.thread_sessions import Sessions, ThreadSession
 from phantomdb.core.transactions import Transaction
 
 if TYPE_CHECKING:
@@ -31,6 +33,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core.consumers.stream import ConsumerStream
     from phantomdb.core.files.arguments import DialectArguments
+    from phantomdb.core.frontends.responses import GraphqlResponse
     from phantomdb.core.notifications.hub import Listener
     from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.query.engine import QueryEngine
@@ -47,9 +50,14 @@ T = TypeVar("T")
 class KeyValue(Resource, KeySpace):
     """`db.kv`: an ordered map from bytes to bytes, with get, put, delete, multi_get, write, scan and delete_range."""
 
-    def __init__(self, use: Use) -> None:
+    def __init__(self, use: Use, threads: threading.local) -> None:
         super().__init__(use.instance.store.engine, KV_PREFIX)
-        self._use = use  # keeps the database open while this object lives
+        self._use, self._threads = use, threads  # keeps the database open while this object lives
+
+    def _keys_of_block(self) -> TransactionKeyValue | None:
+        """KeySpace asks this inside any block, and passes the call on to the result."""
+        transaction = _enclosing_transaction(self._threads)
+        return None if transaction is None else transaction.kv
 
     def snapshot(self, as_of: AsOf = None) -> Snapshot:
         """A read-only view of the keys as they are now, or as of an earlier time inside the retention window."""
@@ -96,11 +104,10 @@ class Database(Resource, SessionMethods):
         self.name = name
         self._use = self._begin_use(path, options)
         self._instance = self._use.instance
-        self.store, self.kv = self._instance.store, KeyValue(self._use)
-        self._mutex = threading.Lock()
-        self._threads = inherited_local()  # each thread's session
+        self._threads, self._sessions = inherited_local(), Sessions(self._instance, name)
+        self._thread: Callable[[], ThreadSession] = partial(_thread_session_in, self._threads, self._sessions)
+        self.store, self.kv = self._instance.store, KeyValue(self._use, self._threads)
         self._at_close: list[Callable[[], object]] = []
-        self._sessions: weakref.WeakSet[Session] = weakref.WeakSet()  # all of them; guarded by the mutex
 
     def _begin_use(self, path: str | os.PathLike[str], options: Options | None) -> Use:
         return use(path, options)
@@ -120,13 +127,15 @@ class Database(Resource, SessionMethods):
         return self.store.now()
 
     def transaction(self, *, isolation: Isolation = "serializable") -> Transaction:
-        """Begins a transaction. It is strictly serializable unless `isolation` is "snapshot" or "read committed"
+        """Begins a transaction with this thread's role and settings. Inside its `with` block, the thread's calls of
+        this database belong to it. It is strictly serializable unless `isolation` is "snapshot" or "read committed"
         (docs/data/transactions.md)."""
-        return Transaction(self.store, KV_PREFIX, isolation, None, self._instance, self._use, 0, self.name)
+        return Transaction(self.store, KV_PREFIX, isolation, None, self._use, self._thread)
 
     def _transaction_at(self, snapshot: int, isolation: Isolation) -> Transaction:
-        """Continues a transaction that another node has begun at this snapshot, and that has done nothing there."""
-        return Transaction(self.store, KV_PREFIX, isolation, None, self._instance, self._use, snapshot, self.name)
+        """A transaction of no thread, for a server's session. A `snapshot` other than 0 continues one that another node
+        has begun, and that has done nothing there."""
+        return Transaction(self.store, KV_PREFIX, isolation, None, self._use, None, snapshot)
 
     def run(
         self,
@@ -135,10 +144,10 @@ class Database(Resource, SessionMethods):
         isolation: Isolation = "serializable",
         timeout_s: float = RUN_TIMEOUT_S,
     ) -> T:
-        """Calls `function(txn)`, commits, and returns the function's result. After a conflict it retries for up to
-        `timeout_s`, so the function must have no side effects outside the transaction."""
+        """Calls `function(txn)` in the block of a transaction(), and returns its result. After a conflict it retries
+        for up to `timeout_s`, so the function must have no side effects outside the transaction."""
         return run(
-            lambda age: Transaction(self.store, KV_PREFIX, isolation, age, self._instance, self._use, 0, self.name),
+            lambda age: Transaction(self.store, KV_PREFIX, isolation, age, self._use, self._thread),
             function,
             timeout_s=timeout_s,
         )
@@ -173,10 +182,13 @@ class Database(Resource, SessionMethods):
     def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
         """Runs SQL. All statements of `text` run in one transaction, unless the text has its own BEGIN. Parameters are
         written `?`, `$1` or `:name`. Each thread has its own session."""
-        execute: Callable[..., Result] | None = getattr(self._threads, "sql", None)
-        if execute is None:
-            execute = self._threads.sql = self.frontend("sql").execute_stored
-        return execute(text, parameters).for_programs()
+        thread: ThreadSession = getattr(self._threads, "own", None) or self._thread()
+        return (thread.sql or thread.runner_of_sql())(text, parameters).for_programs()
+
+    @property
+    def _unread(self) -> list[GraphqlResponse] | None:  # type: ignore[override]
+        transaction = _enclosing_transaction(self._threads)
+        return None if transaction is None else transaction._unread
 
     @property
     def documents(self) -> Any:
@@ -192,17 +204,8 @@ class Database(Resource, SessionMethods):
         return self._thread_session().frontend(name)
 
     def _thread_session(self) -> Session:
-        """The calling thread's session."""
-        session: Session | None = getattr(self._threads, "session", None)
-        if session is None:
-            self.store.check_usable()
-            session = self._instance.session(self.name)
-            session.take_stored_settings()
-            session.is_implicit = True
-            with self._mutex:
-                self._sessions.add(session)
-            self._threads.session, self._threads.end = session, _SessionCloser(session)
-        return session
+        """The session in which a call runs: that of the enclosing transaction, or else the thread's."""
+        return self._thread().current()
 
     def load(
         self,
@@ -371,7 +374,7 @@ class Database(Resource, SessionMethods):
             from phantomdb.core import context
             from phantomdb.core.tables.agreement import check_tables
 
-            with self.transaction(isolation="snapshot") as transaction, context.use(self.queries.background_context()):
+            with self._transaction_at(0, "snapshot") as transaction, context.use(self.queries.background_context()):
                 counts.update(check_tables(self.queries.tables.rows(transaction)))
         return counts
 
@@ -382,7 +385,9 @@ class Database(Resource, SessionMethods):
 
     def ingest(self, pairs: Iterable[tuple[bytes, bytes]]) -> int:
         """Adds sorted, distinct (key, value) pairs directly as table files, bypassing log and memtable, and returns
-        their number. All become visible at once."""
+        their number. All become visible at once. Raises InvalidTransactionState in the block of a transaction."""
+        if _enclosing_transaction(self._threads) is not None:
+            raise InvalidTransactionState("no rollback undoes ingest(): call it outside the block, or use kv.write()")
         return self.store.ingest(KV_PREFIX, pairs)
 
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Batch]:
@@ -416,7 +421,7 @@ class Database(Resource, SessionMethods):
         """Like watch(), for tables: yields the commits that changed rows of `tables` ("item" or "schema.item"; None:
         all), with each row before and after the change. `since` is the timestamp of the last batch that the caller has
         seen (None: start now). Raises UndefinedTable, and FeedLost if `since` or the reader is too far behind.
-        Names are looked up along this thread's search path; temporary tables have no changes to watch.
+        It has this thread's role and search path; temporary tables have no changes to watch.
 
         With the name of a `consumer`, the stream begins after the last batch on which ack() was called, however long
         ago (docs/guides/consumers.md). A new consumer begins at `since`. Raises ConsumerLost beyond its bound."""
@@ -424,11 +429,7 @@ class Database(Resource, SessionMethods):
             from phantomdb.core.consumers.stream import ConsumerStream
 
             return ConsumerStream(self._thread_session(), self, consumer, tables, since, timeout_s)
-        from phantomdb.core.query.live.hub import ChangeStream
-
-        path = self._thread_session().search_path
-        table_ids = None if tables is None else self.queries.table_ids(tables, self.name, path)
-        return ChangeStream(self.queries.live, table_ids, since, timeout_s)
+        return self._thread_session().changes(tables, since, timeout_s)
 
     def listen(self, *channels: str, timeout_s: float | None = None) -> Listener:
         """Subscribes to what NOTIFY and pg_notify() send on these channels from now on. Iterate over it (in asyncio
@@ -449,13 +450,11 @@ class Database(Resource, SessionMethods):
         while self._at_close:
             self._at_close.pop()()
         if not self.store.is_closed:
-            with self._mutex:
-                sessions = list(self._sessions)
-            for session in sessions:
-                session.close()
+            self._sessions.close()
         self._use.close()
         if not self._instance.store.is_closed:
             self._threads = threading.local()
+            self._thread = _refuse_closed
             self.store = self.kv = _Closed(self._instance.store)  # type: ignore[assignment]
 
     def __enter__(self) -> Database:
@@ -479,15 +478,18 @@ class Database(Resource, SessionMethods):
 hide(Database, "at_close", "store")
 
 
-class _SessionCloser:
-    """Closes a thread's session when the thread ends, which releases its locks and rolls back its transaction.
-    Otherwise that would wait for the garbage collector."""
+def _thread_session_in(threads: threading.local, sessions: Sessions) -> ThreadSession:
+    """Returns the calling thread's."""
+    thread: ThreadSession | None = getattr(threads, "own", None)
+    if thread is None:
+        thread = threads.own = ThreadSession(sessions)
+    return thread
 
-    def __init__(self, session: Session) -> None:
-        self._session = session
 
-    def __del__(self) -> None:
-        if self._session.engine.store.is_closed:
-            return
-        with contextlib.suppress(PhantomError):
-            self._session.close()
+def _refuse_closed() -> NoReturn:
+    raise DatabaseClosed
+
+
+def _enclosing_transaction(threads: threading.local) -> Transaction | None:
+    thread = getattr(threads, "own", None)
+    return None if thread is None else enclosing(thread)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.responses import GraphqlResponse
     from phantomdb.core.query.live.queries import LiveQuery
     from phantomdb.core.query.result import Result
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.subscription import Subscription
 
 
@@ -67,6 +68,73 @@ class QueryMethods:
 
     def __getitem__(self, name: str) -> Collection:
         return self.collection(name)
+
+
+class TransactionMethods(QueryMethods):
+    """The session of a transaction may outlive it. So all that a transaction hands out asks for that session at each
+    call, and raises TransactionClosed instead of running outside."""
+
+    _configured: dict[str, Any] | None = None  # the frontends whose attributes were set for this transaction
+
+    if TYPE_CHECKING:
+
+        def _open_session(self) -> Session: ...
+
+    def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
+        """Runs SQL, like Database.sql()."""
+        result: Result = self._open_session().frontend("sql").execute_stored(text, parameters)
+        return result.for_programs()
+
+    def frontend(self, name: str) -> Any:
+        """The frontend `name` in this transaction. All frontends see the same rows."""
+        self._open_session().frontend(name)
+        if name != "document":
+            return _FrontendOfTransaction(self, name)
+        from phantomdb.core.frontends import frontend
+
+        return frontend(name).for_threads(self._open_session)
+
+    def _frontend(self, name: str) -> Any:
+        session = self._open_session()
+        return (self._configured or {}).get(name) or session.frontend(name)
+
+    def _configure(self, name: str, attribute: str, value: object) -> None:
+        """Sets an attribute of a frontend, such as GraphQL's limits, for this transaction alone."""
+        from phantomdb.core.frontends import frontend
+
+        session, configured = self._open_session(), self._configured or {}
+        if name not in configured:
+            self._configured = configured = {**configured, name: frontend(name).session(session)}
+        is_implicit, session.is_implicit = session.is_implicit, False  # else it would be set for the database
+        try:
+            setattr(configured[name], attribute, value)
+        finally:
+            session.is_implicit = is_implicit
+
+
+class _FrontendOfTransaction:
+    """A proxy of a session's frontend that ends with the transaction."""
+
+    _transaction: TransactionMethods
+    _name: str
+
+    def __init__(self, transaction: TransactionMethods, name: str) -> None:
+        vars(self).update(_transaction=transaction, _name=name)
+
+    def __getattr__(self, attribute: str) -> Any:
+        transaction, name = self._transaction, self._name
+        member: Callable[..., object] = getattr(transaction._frontend(name), attribute)
+        if not callable(member):
+            return member
+
+        def call(*arguments: object, **named: object) -> object:
+            transaction._open_session()
+            return member(*arguments, **named)
+
+        return call
+
+    def __setattr__(self, attribute: str, value: object) -> None:
+        self._transaction._configure(self._name, attribute, value)
 
 
 class SessionMethods(QueryMethods):

@@ -2,7 +2,7 @@
 
 with db.transaction() as txn:          commits at the end of the block, rolls back on an exception
     balance = txn.kv.get(b"a")
-    txn.sql("UPDATE account SET ...")
+    db.sql("UPDATE account SET ...")   inside the block, the calls of db belong to it: thread_sessions.py
 """
 
 from __future__ import annotations
@@ -11,30 +11,36 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Self
 from weakref import ref
 
-from phantomdb.core.methods import QueryMethods
+from phantomdb.core.errors import TransactionClosed
+from phantomdb.core.methods import TransactionMethods
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
+from phantomdb.core.support.blocks import Block
 from phantomdb.core.support.hints import hide
+from phantomdb.core.thread_sessions import ThreadSession, bequest_of
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.work import PutOff
-    from phantomdb.core.instance import Instance, Use
+    from phantomdb.core.instance import Use
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint
+    from phantomdb.core.query.sessions.transaction_state import Savepoint
     from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.thread_sessions import Inherited
 
 
-class Transaction(KeyTransaction, QueryMethods):
+class Transaction(KeyTransaction, TransactionMethods):
     """A unit of work that takes effect completely or not at all, isolated from others. As a context manager it commits
     at the end of the block, or rolls back on an exception. A statement that fails is undone, and the transaction stays
     open. Use it in one thread at a time. After its end, it and all that was got from it raise TransactionClosed;
     results that are already computed stay readable.
 
-    It has sql(), executemany(), graphql(), collection() and `kv`, like Database."""
+    It has sql(), executemany(), graphql(), collection() and `kv`, like Database, and the role and settings of the
+    thread that has begun it."""
 
-    _ended: EndedTransaction | None = None  # None: the caller of use() may use the session again
+    _block: Block | None = None
+    _lender: ThreadSession | None = None  # whose session it has borrowed
 
     def __init__(
         self,
@@ -42,13 +48,14 @@ class Transaction(KeyTransaction, QueryMethods):
         prefix: int,
         isolation: Isolation,
         age: int | None,
-        instance: Instance,
         use: Use | None,
+        thread: Callable[[], ThreadSession] | None = None,
         as_of: int = 0,
-        database: str = "main",
     ) -> None:
-        self._instance, self._use = instance, use  # keeps the database open until the end
-        self._database = database
+        """`thread` returns the session of the calling thread. Without it the caller must pass a session to use()."""
+        self._use, self._thread = use, thread  # keeps the database open until the end
+        origin = self._origin = None if thread is None else thread()
+        self._inherited = None if origin is None else origin.inherited()
         self._session: Session | None = None  # shared by all frontends in this transaction
         self._joined: _Joined | None = None  # this transaction as that session sees it
         self._at_join: Savepoint | None = None  # of that session, if it was made inside a savepoint
@@ -78,8 +85,7 @@ class Transaction(KeyTransaction, QueryMethods):
             raise
         finally:
             self.term.locks.release_all(self.holder)
-            if session is not None:
-                later = self._leave(session, is_committed)
+            later = self._leave(session, is_committed)
         if calls:
             from phantomdb.core.query.sessions.transaction_state import run_after_commit
 
@@ -93,17 +99,35 @@ class Transaction(KeyTransaction, QueryMethods):
         """Discards all writes and ends the transaction."""
         self.holder.rollback()
         self.term.locks.release_all(self.holder)
-        if self._session is not None:
-            self._leave(self._session)
-            self._session = None
+        session, self._session = self._session, None
+        self._leave(session)
         self._use = None
 
-    def _leave(self, session: Session, is_committed: bool = False) -> list[PutOff]:
+    def _leave(self, session: Session | None, is_committed: bool = False) -> list[PutOff]:
+        """Ends the block, and gives the session back."""
         try:
-            return session.leave(is_committed)
+            return [] if session is None else session.leave(is_committed)
         finally:
-            if self._ended is not None:
-                session.transaction_state.end_for_good(self._ended)
+            if self._block is not None:
+                self._block.end()
+            if self._lender is not None:
+                self._lender.is_lent = False
+            self._block = self._lender = self._origin = self._thread = self._inherited = None
+
+    def __enter__(self) -> Self:
+        self.core.check_open()
+        if self._thread is not None and self._block is None:
+            thread = self._thread()
+            if thread is self._origin and self._session is None and thread.lend():
+                self._lender = thread
+            self._block, thread.sql = Block(thread, self), None
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if kind is None and self.core.is_open:
+            self.commit()
+        else:
+            self.rollback()
 
     @contextmanager
     def savepoint(self) -> Iterator[None]:
@@ -121,20 +145,23 @@ class Transaction(KeyTransaction, QueryMethods):
                     self._session.return_to(savepoint, mark)
             raise
 
-    def frontend(self, name: str) -> Any:
-        """The frontend `name` in this transaction. All frontends see the same rows."""
+    def _open_session(self) -> Session:
+        """Returns the session of its frontends, which is chosen late: keys and values need none."""
         self.core.check_open()
         if self._session is None:
-            session = self._instance.session(self._database)
-            session.take_stored_settings()
-            self._ended = session.ended_transaction()
+            if (origin := self._origin) is None:
+                raise TransactionClosed
             self.holder.thread = get_ident()
-            self.use(session)
+            self.use(origin.sessions.open(self._inherited) if self._lender is None else self._lender.session)
         assert self._session is not None
-        return self._session.frontend(name)
+        return self._session
+
+    def _bequest(self) -> Inherited | None:
+        """Returns the role and settings for what begins inside its block."""
+        return self._inherited if self._session is None else bequest_of(self._session)
 
     def use(self, session: Session) -> None:
-        """Sets the session in which this transaction's frontends run. The default is one with the admin role."""
+        """Sets the session in which this transaction's frontends run."""
         joined, self.holder.is_programs, self._unread = _Joined(self), True, []
         session.join(joined)
         self._session, self._joined = session, joined
@@ -144,7 +171,7 @@ class Transaction(KeyTransaction, QueryMethods):
 
     def __del__(self) -> None:
         super().__del__()
-        if self._session is not None:
+        if "_session" in vars(self):
             self._leave(self._session)
 
 

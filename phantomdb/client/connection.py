@@ -107,7 +107,6 @@ class Connection:
         """`is_routed`: calls come to this connection by their route, and are not routed again."""
         self._routes, self.routes = routes, None if is_routed else routes
         self.delegate: Connection | None = None  # runs this session's call at another node
-        self.lender: Connection | None = None  # has this one's own session, while its transaction is at another node
         self.is_borrowed = is_routed  # the session runs statements for others, and keeps no values of sequences
         self.is_at_node = False  # its server belongs to a cluster
         self.snapshot_timestamp = 0  # of the transaction of the call "begin"
@@ -220,7 +219,7 @@ class Connection:
                 "resumes": resumes or self._is_in_doubt,
                 "resends_sql": resumes and is_sql and not self._is_in_doubt,
                 "borrowed": self.is_borrowed,
-                "one_session": self._dialer.target.is_session,
+                "one_session": True,
             },
         )
         self.transport, self.is_at_node = transport, bool(self._welcome.nodes)
@@ -307,6 +306,9 @@ class Connection:
         try:
             while self._forgotten:
                 transport.send([0, "forget", self._forgotten.pop()])  # nobody reads the answer
+            if self.session.has_stale_values:
+                transport.send([0, "keep", [], True])
+                self.session.has_stale_values = False
             if (taken := self.session.taken_values) is not None and not self.is_borrowed:
                 transport.send([0, "keep", list(taken.items())])
                 self.session.taken_values = None

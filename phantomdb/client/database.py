@@ -19,6 +19,7 @@ from phantomdb.client.key_values import RemoteKeyValue
 from phantomdb.client.pool import Pool
 from phantomdb.client.servers import MEMORY, target_of
 from phantomdb.client.statements import Parameters
+from phantomdb.client.states import NONE
 from phantomdb.client.streams import (
     ConsumerFeed,
     GraphqlFeed,
@@ -29,6 +30,7 @@ from phantomdb.client.streams import (
     rows_feed,
 )
 from phantomdb.client.threads import Threads
+from phantomdb.client.transactions import settings_now
 from phantomdb.client.turns import Attempts
 from phantomdb.client.upkeep import EmbeddedOnly, value_of
 from phantomdb.core.errors import RetryableConflict
@@ -80,19 +82,31 @@ class _Collections(api.QueryMethods):
 class RemoteTransaction(api.TransactionMethods, _Collections):
     """An atomic, isolated unit of work. One thread at a time may use it."""
 
-    def __init__(
-        self,
-        pool: Pool,
-        threads: Threads,
-        isolation: Isolation,
-        turn: int | None = None,
-        holds: bool = False,
-        *,
-        is_repeated: bool = False,
-    ) -> None:
-        self._pool, self.isolation = pool, isolation
-        self._source = threads.transaction()
-        BLOCKING.finish(self._source.begin(isolation, turn, holds, threads.current, is_repeated=is_repeated))
+    def __init__(self, pool: Pool, threads: Threads, isolation: Isolation, settings: dict[str, str]) -> None:
+        """`settings` are the caller's, in case its session cannot be borrowed."""
+        self._pool, self._threads, self.isolation, self._settings = pool, threads, isolation, settings
+        self._at_begin: object = None
+
+    def _begin(
+        self, turn: int | None = None, holds: bool = False, *, has_block: bool, is_repeated: bool = False
+    ) -> Self:
+        threads = self._threads
+        source = self._source = threads.transaction(self._settings, has_block=has_block)
+        beside = None if source.is_borrowed else threads.own
+        BLOCKING.finish(source.begin(self.isolation, turn, holds, beside, is_repeated=is_repeated))
+        if has_block:
+            threads.enter(source)
+        elif not source.is_borrowed:
+            self._at_begin = self._progress()
+        return self
+
+    def _progress(self) -> object:
+        """Returns what changes with each call of the transaction or of its thread; None if that thread has no session
+        to lend."""
+        own = self._threads.current
+        if own is None or own.session.transaction is not NONE:
+            return None
+        return own, own.number, self._source.own().number
 
     def _connection(self) -> Connection:
         return self._source.own()
@@ -120,7 +134,10 @@ class RemoteTransaction(api.TransactionMethods, _Collections):
             raise
 
     def __enter__(self) -> Self:
-        self._source.own()
+        if self._at_begin is not None and self._source.block is None and self._at_begin == self._progress():
+            self.rollback()  # unused so far, and a block may borrow the session that holds temporary tables or locks
+            return self._begin(has_block=True)
+        self._threads.enter(self._source)
         return self
 
     def __exit__(
@@ -144,7 +161,10 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
             self._connection()  # errors are raised here
 
     def _connection(self) -> Connection:
-        return self._source.connection()
+        return self._source.current or self._source.connection()
+
+    def _settings_now(self) -> dict[str, str]:
+        return BLOCKING.finish(settings_now(self._source.current, self._source.inherited()))
 
     @property
     def timestamp(self) -> int:
@@ -160,8 +180,10 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         return RemoteDatabase(self._pool.target.on(name).acting(role, claims))
 
     def transaction(self, *, isolation: Isolation = "serializable") -> RemoteTransaction:
-        """A new transaction; strictly serializable unless isolation="snapshot"."""
-        return RemoteTransaction(self._pool, self._source, isolation)
+        """Begins a transaction, like Database.transaction(). That of a session() needs no block to have the session's
+        calls."""
+        transaction = RemoteTransaction(self._pool, self._source, isolation, self._settings_now())
+        return transaction._begin(has_block=self._pool.target.is_session)
 
     def run(
         self,
@@ -173,13 +195,10 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         """Calls `function(txn)`, commits and returns its result; retries on a conflict. After a conflict, calls of this
         function take turns across all programs, and other transactions wait for them unless they are slow."""
         attempts = Attempts(self._pool.turns, function, timeout_s)
+        settings = self._settings_now()
         while True:
-            with (
-                attempts,
-                RemoteTransaction(
-                    self._pool, self._source, isolation, *attempts.turn(), is_repeated=True
-                ) as transaction,
-            ):
+            transaction = RemoteTransaction(self._pool, self._source, isolation, settings)
+            with attempts, transaction._begin(*attempts.turn(), has_block=True, is_repeated=True):
                 attempts.note_begun()
                 return function(transaction)
 

@@ -112,17 +112,17 @@ class KeyValue(KeyReader):
     def _snapshot(self, as_of: AsOf) -> Snapshot:
         if self._pool is None:
             raise AttributeError("a transaction already reads from a snapshot: use db.kv.snapshot() for another")
-        return Snapshot(self._pool, timestamp_of(as_of))
+        return Snapshot(self._pool, timestamp_of(as_of), self._source.inherited())
 
 
 class Snapshot(Only):
     """The Source of a snapshot, which has its own connection."""
 
-    def __init__(self, pool: Pool, as_of: int) -> None:
-        self._pool, self.timestamp = pool, as_of
+    def __init__(self, pool: Pool, as_of: int, settings: dict[str, str]) -> None:
+        self._pool, self.timestamp, self._settings = pool, as_of, settings
 
     async def open(self) -> Self:
-        self.connection = connection = await self._pool.take()
+        self.connection = connection = await self._pool.take(self._settings)
         try:
             number, self.timestamp = await value_of(connection, "kv", "snapshot", self.timestamp)
         except BaseException:

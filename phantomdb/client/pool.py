@@ -89,9 +89,9 @@ class Pool:
 
     def give_back(self, connection: Connection) -> None:
         """The next caller gets the connection if it holds nothing. Otherwise it ends, after its unread results."""
-        if connection.lender is not None:
-            self._routes.end_transaction(connection)
         if (connection.is_idle if self._is_routed else connection.is_plain) and len(self._idle) < IDLE_MAX:
+            if connection.number and not self._is_routed:  # or currval() would give the next caller this one's numbers
+                connection.session.has_stale_values, connection.session.taken_values = True, None
             self._idle.append(connection)
         elif not (connection.results and connection.session.holds_nothing):
             connection.close()

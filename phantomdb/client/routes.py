@@ -5,8 +5,7 @@
     a tenant that only a policy names: "route" tells the hash slot itself, which holds for the session's settings
 
     a statement on its own      runs on the borrowed connection, which reports the values that it takes of sequences
-    db.run(), db.transaction()  at their first statement they begin again on the borrowed socket, and keep it to the end
-    BEGIN                       likewise, but the session stays there
+    a transaction               at its first statement it begins again on that socket, and the session stays there
 
 Only a session that holds nothing is served so. Any node gives the same answer, so what is known here may be outdated.
 """
@@ -188,22 +187,9 @@ class Routes:
             if not has_turn:
                 await home.call("rollback")
                 home.session.end_transaction()
-            if self._target.is_session:  # which stays with its transaction, as after BEGIN
-                await self._exchange(home, connection)
-                self._give_back(connection)
-            else:
-                home.exchange(connection)
-                home.lender = connection
+            await self._exchange(home, connection)
+            self._give_back(connection)
         home.session.transaction, home.snapshot_timestamp = BEGUN, snapshot
-
-    def end_transaction(self, home: Connection) -> None:
-        """Gives back the socket that a transaction has borrowed."""
-        lender, home.lender = home.lender, None
-        if lender is not None and home.is_idle:
-            home.exchange(lender)
-            self._give_back(lender)
-        elif lender is not None:
-            lender.close()
 
     # ---------------------------------------------------------------- routes
 

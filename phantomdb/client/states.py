@@ -52,6 +52,7 @@ class SessionState:
         self.isolation: str | None = None  # for transactions that BEGIN starts
         # By sequence, the values that its statements have taken in borrowed sessions, and that it has yet to be told.
         self.taken_values: dict[int, int] | None = None
+        self.has_stale_values = False  # those at the server were taken by another thread or task
 
     @property
     def holds_nothing(self) -> bool:
@@ -66,7 +67,7 @@ class SessionState:
     def report(self, number: int) -> None:
         """Takes the state from an answer."""
         self.reported, state = number, STATES[number % len(STATES)]
-        if self.transaction is BEGUN:  # only that of session() leaves something behind
+        if self.transaction is BEGUN:
             self.commit_leaves_state = State.HOLDS_AFTER_COMMIT in state or State.HOLDS_STATE in state
             return
         self.transaction = FAILED_BLOCK if State.FAILED in state else BLOCK if State.IN_TRANSACTION in state else NONE

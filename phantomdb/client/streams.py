@@ -14,6 +14,7 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Only, Source
 from phantomdb.client.statements import response_of
 from phantomdb.client.states import NONE
+from phantomdb.client.transactions import settings_now
 from phantomdb.client.upkeep import value_of
 from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
 from phantomdb.core.errors import FeedLost
@@ -65,14 +66,13 @@ class Feed(Generic[T]):
 
     def of(self, source: Source) -> Self:
         """Gives the feed the role and settings that it inherits from its caller."""
-        self._settings, self._caller = source.inherited(), source.current
+        self._settings, caller = source.inherited(), source.current
+        self._caller = None if caller is None or caller.session.transaction is NONE else caller
         return self
 
     async def open(self, pool: Pool) -> Self:
         caller, self._caller = self._caller, None
-        if pool.target.is_session and caller is not None and caller.session.transaction is not NONE:
-            self._settings = await caller.driver.in_turn(caller.turn, value_of, caller, "settings")
-        self.connection = await pool.take(self._settings)
+        self.connection = await pool.take(await settings_now(caller, self._settings))
         try:
             self._number = await self.subscribe(self.connection)
         except BaseException:

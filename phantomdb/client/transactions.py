@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.client.connection import Connection
 from phantomdb.client.settings import CallerSettings
 from phantomdb.client.sources import Operation, Source
-from phantomdb.client.states import BEGUN
+from phantomdb.client.states import BEGUN, NONE
 from phantomdb.core.errors import PhantomError, TransactionClosed
 from phantomdb.core.frontends.responses import unread_error
 from phantomdb.core.storage.transactions import Isolation
+from phantomdb.core.support.blocks import Block
 from phantomdb.protocol.answers import Done, Rows
 from phantomdb.protocol.errors import TransactionLost
 
@@ -21,13 +22,19 @@ if TYPE_CHECKING:
 
 
 class Transaction(Source):
-    """`release` gets the connection when the transaction has ended, however that was. `settings` are given if it is
-    the connection of a session(), which must go on afterwards with its role and settings."""
+    """`release` gets the connection when the transaction has ended, however that was. `is_borrowed`: the connection
+    has the session of a thread or task, which goes on afterwards. `settings` are that caller's, in a session()."""
 
     def __init__(
-        self, connection: Connection, release: Callable[[Connection], None], settings: CallerSettings | None = None
+        self,
+        connection: Connection,
+        release: Callable[[Connection], None],
+        *,
+        is_borrowed: bool = False,
+        settings: CallerSettings | None = None,
     ) -> None:
-        self._settings = settings
+        self.is_borrowed, self._settings = is_borrowed, settings
+        self.block: Block | None = None  # once it has been entered
         self.connection: Connection | None = connection  # None once its end has begun
         self._driver, self._release = connection.driver, release
         self._snapshot_timestamp = 0  # once it has ended
@@ -43,6 +50,15 @@ class Transaction(Source):
     def own(self) -> Connection:
         if self.connection is None:
             raise TransactionClosed
+        return self.connection
+
+    def enter(self, owner: object) -> None:
+        """From now on the calls of the database in the caller's context belong to this transaction."""
+        self.own()
+        self.block = self.block or Block(owner, self)
+
+    @property
+    def current(self) -> Connection | None:
         return self.connection
 
     def inherited(self) -> dict[str, str]:
@@ -116,31 +132,42 @@ class Transaction(Source):
         return self.commit() if error is None and self.connection is not None else self.rollback(error)
 
     async def _end(self, connection: Connection, call: Operation, name: str) -> Any:
-        self.connection, self._snapshot_timestamp = None, connection.snapshot_timestamp
+        self._leave(connection)
         try:
             answer = await self._driver.in_turn(connection.turn, call, name)
-            if self._settings is not None and name == "commit" and connection.session.commit_leaves_state:
+            if self.is_borrowed and name == "commit" and connection.session.commit_leaves_state:
                 self._note_end(connection)
                 with suppress(PhantomError):  # the next call says what is lost
                     await self._driver.in_turn(connection.turn, _learn_state, connection)
-                self._settings.take(connection)
+                if self._settings is not None:
+                    self._settings.take(connection)
         except BaseException as error:
             if connection.session.transaction is BEGUN and not _is_refused_commit(name, error):
                 self._drop(connection)
             raise
         finally:
-            self._note_end(connection)
-            self._release(connection)
+            self._give_back(connection)
         timestamp = self.commit_timestamp = Done.value_of(answer)  # None after a rollback
         return timestamp
+
+    def _leave(self, connection: Connection) -> None:
+        """Takes no further calls."""
+        self.connection, self._snapshot_timestamp = None, connection.snapshot_timestamp
+        if self.block is not None:
+            self.block.end()
 
     def _drop(self, connection: Connection) -> None:
         """Ends the transaction at the server. That takes no await, so it also works in a task whose every await is
         cancelled."""
-        if self._settings is not None:
+        if self.is_borrowed:
             connection.post("rollback")
         else:
             connection.close()
+
+    def _give_back(self, connection: Connection) -> None:
+        self._note_end(connection)
+        release, self._release = self._release, lambda _: None  # it may keep the connection from the pool
+        release(connection)
 
     def _note_end(self, connection: Connection) -> None:
         session = connection.session
@@ -150,12 +177,10 @@ class Transaction(Source):
 
     def abandon(self) -> None:
         """Leaves the rollback to the server."""
-        connection, self.connection = self.connection, None
-        if connection is not None:
-            self._snapshot_timestamp = connection.snapshot_timestamp
+        if (connection := self.connection) is not None:
+            self._leave(connection)
             self._drop(connection)
-            self._note_end(connection)
-            self._release(connection)
+            self._give_back(connection)
 
     async def mark(self) -> int:
         """Begins a savepoint."""
@@ -183,6 +208,15 @@ class Transaction(Source):
             raise
 
     __del__ = abandon
+
+
+async def settings_now(caller: Connection | None, known: dict[str, str]) -> dict[str, str]:
+    """Returns the role and settings of the caller's session, for another one. They are those `known` to the client,
+    unless a transaction is open: only the server knows what that has set."""
+    if caller is None or caller.session.transaction is NONE:
+        return known
+    settings: dict[str, str] = Done.value_of(await caller.driver.in_turn(caller.turn, caller.call, "settings"))
+    return settings
 
 
 async def _learn_state(connection: Connection) -> None:

@@ -370,7 +370,12 @@ SECTIONS: dict[str, list[Call]] = {
             {"settings": dict[str, str], "isolation": str | None},
             "`done` values: rolls back, takes these settings, and makes the session a borrowed one",
         ),
-        Call("keep", {"values": list[tuple[int, int]]}, "`done`: makes it the client's own, and adds these values"),
+        Call(
+            "keep",
+            {"values": list[tuple[int, int]]},
+            "`done` the values that it `replaces`: makes the session the client's own, and adds these values",
+            optional={"replaces": Flag},
+        ),
     ],
 }
 CALLS = [call for calls in SECTIONS.values() for call in calls]

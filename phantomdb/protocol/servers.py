@@ -111,7 +111,7 @@ class Target(Struct, frozen=True):
     is_folder: bool = False
     options: dict[str, Any] = field(default_factory=dict)
     identity: dict[str, str] = field(default_factory=dict)  # the role and claims of its sessions, for `hello`
-    is_session: bool = False  # of session(): transactions and feeds have the role and settings of their caller
+    is_session: bool = False  # of session(): all its threads and tasks have one set of settings
 
     def on(self, database: str | None) -> Target:
         """Returns the target for another database of the same servers; None leaves it as it is."""

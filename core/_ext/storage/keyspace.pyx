@@ -5,6 +5,7 @@ reacquiring the GIL. It starts over without the GIL when a block must be read fr
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
+from cpython.contextvars cimport get_value
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free, realloc
@@ -26,6 +27,10 @@ from .sharding cimport PLACED_PREFIX, TABLES_PREFIX, Sharding
 from .status cimport BUSY, CORRUPTION, NO_OFFSET, SNAPSHOT_CLOSED, TOO_LARGE, fail, raise_status
 from .value_log.values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read, value_log_sync
 from .tree.view cimport View, view_changed_range, view_get, view_prefetch
+
+from phantomdb.core.support.blocks import INNERMOST
+
+cdef object innermost_block = INNERMOST
 
 cdef enum:
     ENTRY_BYTES = 96                 # a memtable's maximum overhead per write
@@ -227,6 +232,14 @@ cdef object read_key(Engine engine, uint8_t prefix, object key, uint64_t snapsho
     return value
 
 
+cdef inline object keys_of_block(Reader keys):
+    """The keys of the transaction whose block encloses a call of `db.kv`, or None. `db.kv` overrides
+    `_keys_of_block()`; the engine's own keyspaces and all snapshots stay out of blocks."""
+    if get_value(innermost_block) is None or type(keys) is KeySpace or not isinstance(keys, KeySpace):
+        return None
+    return keys._keys_of_block()
+
+
 @cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
 cdef class Reader:
     """The read operations that a keyspace and its snapshots share."""
@@ -243,6 +256,8 @@ cdef class Reader:
         """The value of `key` (bytes or a buffer), or None."""
         if self.is_closed:
             raise_status(SNAPSHOT_CLOSED)
+        if (inside := keys_of_block(self)) is not None:
+            return inside.get(key)
         return read_key(self.engine, self.prefix, key, self.snapshot_ts)
 
     def __contains__(self, key):
@@ -254,6 +269,8 @@ cdef class Reader:
         cdef list values
         if self.is_closed:
             raise_status(SNAPSHOT_CLOSED)
+        if (inside := keys_of_block(self)) is not None:
+            return inside.multi_get(keys)
         return read_keys(self.engine, self.prefix, keys if type(keys) is list else list(keys), snapshot)
 
     def scan(self, start=None, stop=None, reverse=False, limit=None):
@@ -262,6 +279,8 @@ cdef class Reader:
         cdef Scan scan
         if self.is_closed:
             raise_status(SNAPSHOT_CLOSED)
+        if (inside := keys_of_block(self)) is not None:
+            return inside.scan(start, stop, reverse, limit)
         scan = open_scan(self.engine, self.prefix, start, stop, reverse, limit, self.snapshot_ts, NULL, NULL, 0)
         if self.snapshot_ts:
             scan.owner = self
@@ -269,6 +288,8 @@ cdef class Reader:
 
     def range_scan(self, start, count):
         """The first `count` (key, value) pairs with key >= start as a list: scan() for short ranges, in one call."""
+        if (inside := keys_of_block(self)) is not None:
+            return list(inside.scan(start, None, False, count))
         cdef Scan scan = self.scan(start, None, False, count)
         cdef list rows = []
         while not scan.is_at_end and scan.refill():
@@ -382,7 +403,7 @@ cdef list read_keys(Engine engine, uint8_t prefix, list keys, uint64_t snapshot)
 
 
 cdef class KeySpace(Reader):
-    """Ordered bytes to bytes. Each call is a transaction of its own; see Database.transaction() for larger ones."""
+    """Ordered bytes to bytes. Each call is a transaction of its own, except in a block of Database.transaction()."""
 
     def put(self, key, value):
         """Sets `key` to `value` (bytes or buffers)."""
@@ -390,6 +411,8 @@ cdef class KeySpace(Reader):
         cdef Key internal_key
         cdef Input value_bytes
         cdef size_t size
+        if (inside := keys_of_block(self)) is not None:
+            return inside.put(key, value)
         if value is None:
             raise TypeError("a value must be bytes or a buffer, not NoneType (delete() removes a key)")
         key_build(&internal_key, self.prefix, key)
@@ -410,10 +433,14 @@ cdef class KeySpace(Reader):
 
     def delete(self, key):
         """Removes `key`; nothing happens when it is not there."""
+        if (inside := keys_of_block(self)) is not None:
+            return inside.delete(key)
         write_one(self.engine, self.prefix, key, None)
 
     def write(self, pairs):
         """Applies all (key, value) pairs at once; a value of None deletes. A mapping may be given as well."""
+        if (inside := keys_of_block(self)) is not None:
+            return inside.write(pairs)
         cdef Payload payload
         cdef uint32_t turn = self.engine.begin_values()
         cdef uint64_t max_bytes = self.engine.memtable_bytes * 5 // 2, entries = 0
@@ -436,6 +463,8 @@ cdef class KeySpace(Reader):
         """Removes all keys with start <= key < stop in one step, however many; None is an open end."""
         cdef Key low, high
         cdef Payload payload
+        if (inside := keys_of_block(self)) is not None:
+            return inside.delete_range(start, stop)
         memset(&payload, 0, sizeof(Payload))
         low.data = low.storage
         high.data = high.storage
@@ -450,6 +479,9 @@ cdef class KeySpace(Reader):
             key_free(&low)
             key_free(&high)
             free(payload.data)
+
+    def _keys_of_block(self):
+        return None
 
     def snapshot_at(self, uint64_t timestamp):
         """A Snapshot as of `timestamp` (0: now)."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, Self
+from typing import Self
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import InvalidArgument, TransactionClosed
-from phantomdb.core.methods import QueryMethods
+from phantomdb.core.methods import QueryMethods, TransactionMethods
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.limits import KV_PREFIX
@@ -66,7 +66,7 @@ class SessionKeyValue:
         self._keys(Role.WRITER).delete_range(start, stop)
 
 
-class SessionTransaction(Resource, QueryMethods):
+class SessionTransaction(Resource, TransactionMethods):
     """The open transaction of a session, with the methods of Transaction. With `is_run`, a statement that fails leaves
     it open and no statement can end it, as in Database.run()."""
 
@@ -83,9 +83,6 @@ class SessionTransaction(Resource, QueryMethods):
         if not self.is_open:
             raise TransactionClosed
         return self._session
-
-    def frontend(self, name: str) -> Any:
-        return self._open_session().frontend(name)
 
     @property
     def kv(self) -> SessionKeyValue:

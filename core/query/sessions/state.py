@@ -16,6 +16,8 @@ from contextlib import contextmanager
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Protocol
 
+from msgspec.structs import replace
+
 from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.sessions.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
@@ -24,7 +26,7 @@ from phantomdb.core.context import WITHOUT_TRANSACTION, Configuration, Sequences
 from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
-from phantomdb.core.query.sessions.settings import Notices, Scope, Settings, plpgsql_options
+from phantomdb.core.query.sessions.settings import Notices, Scope, Settings, SettingsSnapshot, plpgsql_options
 from phantomdb.core.query.sessions.transaction_state import TransactionState
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
@@ -187,13 +189,16 @@ class SessionState(SessionFields):
         elif not is_local:
             change()
 
-    def take_identity(self, other: SessionState) -> None:
-        """Makes a new session see what `other` sees."""
+    def take_identity(self, other: SessionState, settings: SettingsSnapshot | None = None) -> None:
+        """Makes a new session see what `other` sees. With a snapshot of the other's `settings` it gets these instead,
+        with their timeouts."""
         self.settings.set_values(other.settings.values)
         self.settings.search_path = other.settings.search_path
         self.backend.is_user = other.backend.is_user
         self.backend.protocol, self.backend.address = other.backend.protocol, other.backend.address
         self.identity.copy_from(other.identity)
+        if settings is not None:
+            self.settings.restore(replace(settings, channels=self.settings.channels))
 
     @property
     def visibility(self) -> Hashable:
@@ -248,8 +253,8 @@ class SessionState(SessionFields):
 
     @property
     def has_changed_locks(self) -> bool:
-        """Whether its last transaction has taken or released an advisory lock of the session, which no rollback
-        undoes."""
+        """Whether its last transaction has taken or released an advisory lock. That may guard work outside of the
+        database, so the transaction must not be replayed."""
         return self.advisory_holder.has_changed
 
     @property

@@ -11,7 +11,7 @@ When a task is cancelled, the server stops its running call, and rolls back its 
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Generator, Iterable, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable, Mapping
 from contextlib import asynccontextmanager
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar, Unpack, overload
@@ -20,12 +20,14 @@ from phantomdb.client import api, statements
 from phantomdb.client.awaited.driver import ASYNCIO
 from phantomdb.client.awaited.streams import AsyncSubscription
 from phantomdb.client.awaited.tasks import Tasks
+from phantomdb.client.connection import Connection
 from phantomdb.client.key_values import KeyReader, KeyValue, RemoteSnapshot, Snapshot
 from phantomdb.client.pool import Pool
 from phantomdb.client.servers import MEMORY
 from phantomdb.client.sources import Awaited
 from phantomdb.client.statements import Parameters
 from phantomdb.client.streams import ConsumerFeed, GraphqlFeed, LiveFeed, NotificationFeed, keys_feed, rows_feed
+from phantomdb.client.transactions import settings_now
 from phantomdb.client.turns import Attempts
 from phantomdb.client.upkeep import value_of
 from phantomdb.core.query.result import Row
@@ -113,10 +115,13 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
                 raise AttributeError("a transaction must be entered first: async with db.transaction() as txn")
             super().__getattr__(name)
 
-    async def _begin(self, turn: int | None = None, holds: bool = False, *, is_repeated: bool = False) -> Self:
+    async def _begin(
+        self, settings: dict[str, str], turn: int | None = None, holds: bool = False, *, is_repeated: bool = False
+    ) -> Self:
         sessions = self._tasks.sessions()
-        self._source = await sessions.transaction()
+        self._source = await sessions.transaction(settings)
         await self._source.begin(self.isolation, turn, holds, sessions.owner().connection, is_repeated=is_repeated)
+        self._source.enter(sessions)
         return self
 
     @property
@@ -142,7 +147,9 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
             raise
 
     async def __aenter__(self) -> Self:
-        return self if "_source" in vars(self) and self.is_open else await self._begin()
+        if "_source" in vars(self) and self.is_open:
+            return self
+        return await self._begin(await settings_now(self._tasks.current, self._tasks.inherited()))
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
@@ -194,18 +201,31 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
     def transaction(self, *, isolation: Isolation = "serializable") -> AsyncTransaction:
         return AsyncTransaction(self._pool, self._source, isolation)
 
-    async def run(
+    def run(
         self,
         function: Callable[[AsyncTransaction], Awaitable[T]],
         *,
         isolation: Isolation = "serializable",
         timeout_s: float = RUN_TIMEOUT_S,
+    ) -> Coroutine[Any, Any, T]:
+        """Awaits `function(txn)` in a transaction, and retries after a conflict, like run() of phantomdb.connect(). It
+        has the role and settings of the calling task, even if gather() or wait_for() runs it in another."""
+        return self._run(function, isolation, timeout_s, self._source.current, self._source.inherited())
+
+    async def _run(
+        self,
+        function: Callable[[AsyncTransaction], Awaitable[T]],
+        isolation: Isolation,
+        timeout_s: float,
+        caller: Connection | None,
+        settings: dict[str, str],
     ) -> T:
-        """Awaits `function(txn)` in a transaction, and retries after a conflict, like run() of phantomdb.connect()."""
-        attempts = Attempts(self._pool.turns, function, timeout_s)
+        attempts, settings = Attempts(self._pool.turns, function, timeout_s), await settings_now(caller, settings)
         while True:
             with attempts:
-                transaction = await self.transaction(isolation=isolation)._begin(*attempts.turn(), is_repeated=True)
+                transaction = await self.transaction(isolation=isolation)._begin(
+                    settings, *attempts.turn(), is_repeated=True
+                )
                 attempts.note_begun()
                 async with transaction:
                     return await function(transaction)

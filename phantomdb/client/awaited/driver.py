@@ -5,12 +5,29 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
+from contextvars import ContextVar
 from typing import Any, TypeVar
 
 from phantomdb.protocol.drivers import BLOCKING, Arguments, Keywords, Steps
 
 T = TypeVar("T")
+_EARLIER: ContextVar[tuple[asyncio.Task[None], ...]] = ContextVar("earlier", default=())  # see start_first()
+
+
+def start_first(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+    """Runs `work` in a task, for whose end the caller's later calls wait. So they keep the order of the program."""
+    task = asyncio.create_task(work)
+    task.add_done_callback(lambda done: done.cancelled() or done.exception())  # nobody may ask for its error
+    _EARLIER.set((*(earlier for earlier in _EARLIER.get() if not earlier.done()), task))
+    return task
+
+
+async def _wait_for_earlier() -> None:
+    loop = asyncio.get_running_loop()
+    if running := [task for task in _EARLIER.get() if not task.done() and task.get_loop() is loop]:
+        await asyncio.wait(running)
+    _EARLIER.set(())
 
 
 def wake(future: asyncio.Future[bool], value: bool = True) -> None:
@@ -76,6 +93,8 @@ class AsyncioDriver:
         await turn.wait()
 
     async def in_turn(self, turn: Turn, function: Callable[..., Steps[T]], /, *arguments: object, **named: object) -> T:
+        if _EARLIER.get():
+            await _wait_for_earlier()
         if turn.is_taken:
             await self.wait_for(turn)
         turn.is_taken = True

@@ -2,14 +2,16 @@
 
 A task keeps its session until it ends. A call belongs to the task that makes it, even if wait_for() or gather() runs it
 in another. Calls of one task that overlap get further connections, unless its session holds something: a transaction,
-a setting, a temporary table. Then they take turns on it.
+a setting, a temporary table. Then they take turns on it. A transaction borrows its task's session. The calls inside its
+block belong to it, also those of tasks that were started there.
 
 Thousands of tasks must not mean thousands of sockets, so
 
 - only BUSY_MAX tasks have a call or a transaction at a time, and others queue. If the queue stands still, those at work
   may be waiting for one in the queue: then more are let in, and ever more slowly if it is the server that they wait
   for, since a crowd at one lock only makes it slower;
-- beyond SESSIONS_MAX, a task takes over the session that has rested longest, of those that hold nothing.
+- beyond SESSIONS_MAX, a task takes over the session that has rested longest, of those that hold nothing. The last
+  values of sequences, for currval(), stay with their task.
 """
 
 from __future__ import annotations
@@ -32,6 +34,9 @@ from phantomdb.client.settings import CallerSettings
 from phantomdb.client.sources import Operation, Source
 from phantomdb.client.states import NONE
 from phantomdb.client.transactions import Transaction
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.support.blocks import enclosing
+from phantomdb.protocol.answers import Done
 from phantomdb.protocol.errors import ConnectionLost, Overloaded
 
 if TYPE_CHECKING:
@@ -53,11 +58,23 @@ class _Owner:
         self.calls = 0  # that use this connection
         self.others: list[Connection] = []  # overlapping calls have left something in them
         self.transactions = 0
+        self.is_lent = False  # a transaction has this connection
+        self.handover: asyncio.Event | None = None  # set when another task has taken its last connection over
+        self.taken_values: dict[int, int] | None = None  # of sequences, for its next connection
         self.has_ended = False
         self.settings: CallerSettings | None = None  # in a session()
 
     def inherited(self) -> dict[str, str]:
-        return {} if self.settings is None else self.settings.values
+        if self.settings is not None:
+            return self.settings.values
+        return {} if self.connection is None else self.connection.session.settings
+
+    def adopt(self, connection: Connection) -> None:
+        """Makes this connection the task's own."""
+        self.connection = connection
+        if self.taken_values:
+            connection.session.taken_values = self.taken_values | (connection.session.taken_values or {})
+        self.taken_values = None
 
 
 # For each session(), the settings of the last task that has used it among the running one and its parents.
@@ -109,13 +126,14 @@ class _Sessions:
         connection = owner.connection
         if owner.settings is not None:
             operation, arguments = owner.settings.run, (operation, *arguments)
-        if connection is not None and connection.is_open and not (owner.calls and connection.session.is_plain):
+        is_busy = connection is None or owner.is_lent or (owner.calls and connection.session.is_plain)
+        if connection is not None and connection.is_open and not is_busy:
             self._resting.pop(owner, None)
             self._busy += 1
         else:
-            connection = await self._take(owner)
+            connection = await self._take(owner, owner.inherited())
             if not owner.calls and (owner.connection is None or not owner.connection.is_open):
-                owner.connection = connection
+                owner.adopt(connection)
         is_own = connection is owner.connection
         owner.calls += is_own
         self._working.add(connection)
@@ -140,7 +158,8 @@ class _Sessions:
     def _keep(self, owner: _Owner, connection: Connection) -> None:
         """Keeps or gives back the connection of an overlapping call. What the call has left in its session, a lock for
         example, lasts as long as the task."""
-        if owner.has_ended or connection.session.is_plain:
+        session = connection.session
+        if owner.has_ended or session.is_plain or (session.holds_nothing and session.settings == owner.inherited()):
             self._pool.give_back(connection)
         elif owner.calls or (owner.connection is not None and not owner.connection.session.is_plain):
             owner.others.append(connection)
@@ -148,24 +167,28 @@ class _Sessions:
             if owner.connection is not None:
                 self._resting.pop(owner, None)
                 self._pool.give_back(owner.connection)
-            owner.connection = connection
+            owner.adopt(connection)
 
-    async def transaction(self) -> Transaction:
-        """Yet to begin. That of a session() runs on the task's connection, unless that is in use."""
-        owner, is_session = self.owner(), self._pool.target.is_session
+    async def transaction(self, settings: dict[str, str]) -> Transaction:
+        """Yet to begin: on the task's connection if that is free and has these settings, or else on another."""
+        owner = self.owner()
+        may_borrow = enclosing(self) is None and settings == owner.inherited()
         connection = owner.connection
-        if is_session and connection is not None and not owner.calls and connection.session.transaction is NONE:
+        is_free = connection is not None and connection.is_open and connection.session.transaction is NONE
+        if connection is not None and is_free and may_borrow and not owner.calls:
             self._resting.pop(owner, None)
             self._busy += 1
         else:
-            connection = await self._take(owner)
-            if is_session and owner.connection is None:
-                owner.connection = connection
+            connection = await self._take(owner, settings)
+            if may_borrow and not owner.calls and (owner.connection is None or not owner.connection.is_open):
+                owner.adopt(connection)
         is_own = connection is owner.connection
         owner.calls += is_own
+        owner.is_lent |= is_own
         owner.transactions += 1
         self._working.add(connection)
-        return Transaction(connection, partial(self._release, owner), owner.settings if is_own else None)
+        release = partial(self._release, owner)
+        return Transaction(connection, release, is_borrowed=is_own, settings=owner.settings if is_own else None)
 
     def _release(self, owner: _Owner, connection: Connection) -> None:
         owner.transactions -= 1
@@ -173,37 +196,56 @@ class _Sessions:
         if connection is not owner.connection:
             self._pool.give_back(connection)
         else:
-            owner.calls -= 1
+            owner.calls, owner.is_lent = owner.calls - 1, False
             if not owner.calls:
                 self._rest(owner, connection)
         if not self.loop.is_closed():  # a finalizer may call this
             self._leave()
 
-    async def _take(self, owner: _Owner) -> Connection:
+    async def _take(self, owner: _Owner, settings: dict[str, str]) -> Connection:
         """A connection for the caller alone, who must _leave() afterwards."""
-        is_awaited = owner.transactions or not (owner.connection is None or owner.connection.session.is_plain)
+        if owner.handover is not None:
+            await owner.handover.wait()
+        is_awaited = (
+            owner.transactions
+            or not (owner.connection is None or owner.connection.session.is_plain)
+            or enclosing(self) is not None
+        )
         if is_awaited or (self._busy < BUSY_MAX and not self._queue):  # others may wait for what it holds
             self._busy += 1
         else:
             await self._wait_in_queue()
         try:
-            if settings := owner.inherited():
+            if settings:
                 return await self._pool.take(settings)
             return (
                 self._pool.take_idle()
-                or (self._take_over() if len(self._pool) >= SESSIONS_MAX else None)
+                or (await self._take_over() if len(self._pool) >= SESSIONS_MAX else None)
                 or await self._open()
             )
         except BaseException:
             self._leave()
             raise
 
-    def _take_over(self) -> Connection | None:
-        for owner in self._resting:
-            del self._resting[owner]
-            connection, owner.connection = owner.connection, None
-            return connection if connection is not None and connection.is_open else None
-        return None
+    async def _take_over(self) -> Connection | None:
+        if not self._resting:
+            return None
+        owner = next(iter(self._resting))
+        del self._resting[owner]
+        connection, owner.connection = owner.connection, None
+        if connection is None or not connection.is_open:
+            return None
+        owner.handover = handover = asyncio.Event()
+        try:
+            owner.taken_values = dict(Done.value_of(await connection.call("keep", [], True)))
+        except BaseException as error:
+            connection.close()
+            if isinstance(error, PhantomError):  # as from a server of 0.4.0: currval() then fails for that task
+                return None
+            raise
+        finally:
+            handover.set()
+        return connection
 
     async def _open(self) -> Connection:
         """If the server or this process has no room for another connection, it waits for one that there is."""
@@ -215,7 +257,7 @@ class _Sessions:
                 if not isinstance(error, Overloaded) and not is_out_of_files(error):
                     raise
                 # All other tasks may have ended while the refusal was on its way.
-                if (connection := self._pool.take_idle() or self._take_over()) is not None:
+                if (connection := self._pool.take_idle() or await self._take_over()) is not None:
                     return connection
                 if not (self._resting or self._busy > 1) or self.loop.time() > deadline_s:
                     raise
@@ -281,15 +323,22 @@ class Tasks(Source):
     @property
     def current(self) -> Connection | None:
         try:
-            return self.sessions().owner().connection
+            sessions = self.sessions()
         except RuntimeError:  # no loop runs
             return None
+        transaction: Transaction | None = enclosing(sessions)
+        if transaction is not None:
+            return transaction.connection
+        owner = sessions.owner()
+        return None if owner.is_lent else owner.connection
 
     def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         try:
             sessions = self.sessions()
         except RuntimeError:  # asyncio.run(db.sql(...))
             return _later(partial(self.apply, operation, arguments, named))
+        if (transaction := enclosing(sessions)) is not None:
+            return transaction.apply(operation, arguments, named)
         return sessions.call(sessions.owner(), operation, arguments, named)
 
 

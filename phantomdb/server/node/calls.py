@@ -28,7 +28,7 @@ from phantomdb.core.errors import (
     RetryableConflict,
     SnapshotClosed,
 )
-from phantomdb.core.errors.statements import StatementCancelled
+from phantomdb.core.errors.statements import StatementCancelled, UndefinedCursor
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role, role_named
@@ -607,12 +607,6 @@ class Calls(SessionCalls):
         session.is_borrowed = True
         return Done(self.take_values() or [])
 
-    def call_keep(self, values: list[tuple[int, int]]) -> Answer:
-        """Makes the session the client's own, and adds to the last values of its sequences."""
-        self.session.sequence_values.update({int(sequence): int(value) for sequence, value in values})
-        self.session.is_borrowed = False
-        return Done()
-
     def call_settings(self) -> Answer:
         return Done(dict(self.session.settings.values))
 
@@ -631,10 +625,12 @@ class Calls(SessionCalls):
     def call_next(self, number: int) -> Answer:
         """The next page of a result."""
         pages = self._results.get(number)
-        page = None if pages is None else next(pages, None)
-        if page is None:
-            self._results.pop(number, None)
+        if pages is None:
+            raise UndefinedCursor(f"this connection has no cursor {number}: it has ended or failed, or was another's")
+        del self._results[number]  # after an error a generator would end, as if the result were whole
+        if (page := next(pages, None)) is None:
             return Page([], False)
+        self._results[number] = pages
         return Page(page, True)
 
     def call_forget(self, number: int) -> Answer:

@@ -62,6 +62,7 @@ class FastCalls:
             "commit": (self._commit, 0, 0),
             "rollback": (self._rollback, 0, 0),
             "mark": (self._mark, 0, 0),
+            "keep": (self._keep, 2, 2),
         }
 
     def after_call(self) -> None:
@@ -130,7 +131,7 @@ class FastCalls:
         return self._answer(result)
 
     def _answer(self, result: Result) -> Wire:
-        rows = result.fetchall() if result.names else None
+        rows = result.fetchall() if result.has_rows else None
         answer = "rows", None, None, rows, result.tag, result.row_count, None, (), self._state, None  # as Rows.wire()
         if self._session.sequence_values and (taken := self._calls.take_values()):
             return *answer, None, taken
@@ -232,6 +233,10 @@ class FastCalls:
 
     def _mark(self, _number: object) -> Wire | None:
         return None if self._calls.inner is None else self._calls.call_mark().wire()
+
+    def _keep(self, _number: object, values: object, replaces: object) -> Wire | None:
+        """A client passes a connection on to another thread or task."""
+        return self._calls.call_keep([], replaces=True).wire() if values == [] and replaces is True else None
 
     def _ended(self, answer: Done) -> Wire:
         """The part of after_call() that the end of a transaction by a call can change."""

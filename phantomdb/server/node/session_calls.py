@@ -87,6 +87,17 @@ class SessionCalls(FileCalls):
         session.sequence_values.clear()
         return taken
 
+    def call_keep(self, values: list[tuple[int, int]], replaces: bool = False) -> Done:
+        """Makes the session the client's own, and adds to the last values of its sequences. If these are replaced, for
+        another thread or task of the client, it answers with the earlier ones."""
+        session, earlier = self.session, None
+        if replaces:
+            earlier = list(session.sequence_values.items())
+            session.sequence_values.clear()
+        session.sequence_values.update({int(sequence): int(value) for sequence, value in values})
+        session.is_borrowed = False
+        return Done(earlier)
+
     # ---------------------------------------------------------------- transactions
 
     @property
@@ -146,18 +157,21 @@ class SessionCalls(FileCalls):
         level = cast("Isolation", isolation)  # the transaction checks it
         if snapshot and (self.database.timestamp - snapshot >> LOGICAL_BITS) > MOVED_SNAPSHOT_MS:
             raise SnapshotTooOld("a transaction can only go to another node soon after it has begun")
-        transaction = (
-            self.database._transaction_at(snapshot, level) if snapshot else self.database.transaction(isolation=level)
-        )
+        transaction = self.database._transaction_at(snapshot, level)
         inner = self._inner
         if session.outlives_joined and not session.in_transaction:
             inner = self._inner = session
-        elif inner is None or inner is session or self._is_inner_used or inner.sequence_values:
+        elif (
+            inner is None
+            or inner is session
+            or self._is_inner_used
+            or inner.sequence_values
+            or inner.settings.values != session.settings.values
+        ):
             inner = self._inner = self.database.session(
                 session.name, *session.identity.login, session.settings.values.get(CLAIMS)
             )
-            if session.identity.role != session.identity.login[1]:  # after SET ROLE
-                inner.take_identity(session)
+            inner.take_identity(session, session.settings.snapshot())
             inner.backend = session.backend.shared_with(inner)
         inner.within, self._is_inner_used = self._interruption, turn is not None  # it may wait for its turn
         transaction.use(inner)
@@ -208,4 +222,4 @@ class SessionCalls(FileCalls):
         return self.transaction
 
     def _frontend(self, name: str) -> Any:
-        return (self.session if self.transaction is None else self.transaction).frontend(name)
+        return (self.session if self.transaction is None else self.transaction._open_session()).frontend(name)

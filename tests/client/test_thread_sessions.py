@@ -1,0 +1,309 @@
+"""A thread or task has one session, which its transactions use: after open, attach, connect, aio, and on a cluster."""
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from contextvars import Context
+
+import pytest
+
+import phantomdb
+import phantomdb.aio
+from phantomdb import errors
+from phantomdb.client.awaited import tasks
+from tests.support.waiting import PATIENCE_S
+from tests.support.ways import WAYS, deployed
+
+pytestmark = pytest.mark.slow
+SCHEMA = """CREATE TABLE memo (id int PRIMARY KEY, who text) PARTITION BY HASH (id);
+    CREATE ROLE staff; GRANT ALL ON memo TO staff; ALTER TABLE memo ENABLE ROW LEVEL SECURITY;
+    CREATE POLICY own ON memo USING (who = current_setting('app.who', true));
+    CREATE SCHEMA acme; CREATE TABLE acme.memo AS SELECT 1 AS id, 'acme' AS who; CREATE SEQUENCE ticket"""
+AS_ANN, SEEN = "SET ROLE staff; SET app.who = 'ann'", "SELECT string_agg(who, ' ' ORDER BY id) FROM memo"
+ADD = "INSERT INTO memo VALUES (?, ?)"
+BLOCKING = [way for way in WAYS if not way.startswith("aio")]
+blocking = pytest.mark.parametrize("way", BLOCKING)
+everywhere = pytest.mark.parametrize("way", WAYS)
+
+
+@pytest.fixture(scope="module")
+def enter(tmp_path_factory):
+    with deployed(tmp_path_factory.mktemp("ways")) as enter:
+        yield enter
+
+
+@pytest.fixture
+def db(enter, way):
+    with enter(way) as db:
+        if "memo" not in db.list_collection_names():
+            db.sql(SCHEMA)
+        db.sql("DELETE FROM memo; INSERT INTO memo VALUES (1, 'ann'), (2, 'ben')")
+        db.kv.delete_range()
+        yield db
+
+
+def seen(where):
+    return where.sql(SEEN).scalar()
+
+
+def in_thread(function, *arguments):
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(function, *arguments).result()
+
+
+@contextmanager
+def failing(transaction):
+    with suppress(KeyError), transaction as txn:
+        yield txn
+        raise KeyError
+
+
+def write_in_all_languages(db):
+    db.sql(ADD, [3, "cy"])
+    db.executemany(ADD, [(4, "di")])
+    db.load("memo", [{"id": 5, "who": "ed"}])
+    db["memo"].delete_one({"_id": 1})
+    db.graphql("mutation { deleteMemoById(id: 2) { id } }").raise_for_errors()
+    db.kv.write({b"a": b"1", b"b": b"2", b"c": b"3"})
+    db.kv.put(b"d", b"4")
+    db.kv.delete(b"a")
+    db.kv.delete_range(b"b", b"c")
+
+
+@everywhere
+def test_the_calls_of_a_database_in_a_block_belong_to_its_transaction(db):
+    kept = [(b"c", b"3"), (b"d", b"4")]
+    with failing(db.transaction()) as txn:
+        write_in_all_languages(db)
+        assert (seen(db), seen(txn), in_thread(seen, db)) == ("cy di ed", "cy di ed", "ann ben")
+        assert list(db.kv.scan()) == db.kv.range_scan(None, 5) == kept
+        assert [db.kv.get(b"d"), *db.kv.multi_get([b"c"]), in_thread(db.kv.get, b"d")] == [b"4", b"3", None]
+    assert (seen(db), list(db.kv.scan())) == ("ann ben", [])
+    with db.transaction():
+        write_in_all_languages(db)
+    assert (in_thread(seen, db), list(db.kv.scan())) == ("cy di ed", kept)
+
+
+@blocking
+def test_a_function_that_runs_again_writes_once(db):
+    attempts = []
+
+    def work(_txn):
+        attempts.append(seen(db))
+        db.sql(ADD, [10 + len(attempts), "cy"])
+        if len(attempts) == 1:
+            in_thread(db.sql, "UPDATE memo SET who = 'al' WHERE id = 1")
+
+    db.run(work)
+    assert (attempts, seen(db)) == (["ann ben", "al ben"], "al ben cy")
+
+
+@everywhere
+def test_a_failed_mutation_of_the_database_stops_the_commit_of_the_block(db):
+    with pytest.raises(errors.GraphqlFailed), db.transaction():
+        db.graphql('mutation { insertMemo(rows: {id: 1, who: "ann"}) { id } }')
+
+
+@everywhere
+def test_transactions_and_feeds_have_the_role_and_settings_of_the_thread(db):
+    db.sql("SET search_path = acme")
+    assert db.run(seen) == "acme"
+    db.sql(f"RESET search_path; {AS_ANN}")
+    with db.transaction() as txn, db.transaction() as second:
+        assert seen(txn) == seen(second) == db.run(seen) == "ann"
+    with db.live(SEEN) as live, db.changes(["memo"]) as changes, db["memo"].watch() as events:
+        assert next(live).rows == [("ann",)]
+        in_thread(db.sql, "INSERT INTO memo VALUES (3, 'ben'), (4, 'ann')")
+        assert [change.key for change in changes.next(PATIENCE_S).changes] == [(4,)]
+        assert next(events)["fullDocument"]["who"] == "ann"
+
+
+@everywhere
+def test_what_begins_in_a_block_has_the_role_that_the_block_has_set(db):
+    with db.transaction() as txn:
+        txn.sql(AS_ANN.replace("SET", "SET LOCAL"))
+        with db.live(SEEN) as live:
+            assert (db.run(seen), next(live).rows) == ("ann", [("ann",)])
+    assert seen(db) == "ann ben"
+    with db.transaction() as txn:
+        txn.sql(AS_ANN)
+    assert seen(db) == db.run(seen) == "ann"
+
+
+@everywhere
+def test_a_block_has_the_temporary_tables_locks_and_numbers_of_the_thread(db):
+    number = db.sql("SELECT nextval('ticket')").scalar()
+    with db.transaction() as txn:
+        assert txn.sql("SELECT currval('ticket')").scalar() == number
+        number = txn.sql("SELECT nextval('ticket')").scalar()
+    db.sql("CREATE TEMP TABLE own (a int); SELECT pg_advisory_lock(5)")
+    with db.transaction() as txn:
+        assert txn.sql("INSERT INTO own VALUES (1); SELECT pg_try_advisory_xact_lock(5)").scalar()
+    db.run(lambda txn: txn.sql("INSERT INTO own VALUES (2)"))
+    assert db.sql("SELECT sum(a), currval('ticket'), pg_advisory_unlock(5) FROM own").fetchall() == [(3, number, True)]
+
+
+@everywhere
+def test_a_second_transaction_and_a_session_are_independent(db):
+    with failing(db.transaction()), db.session() as session:
+        db.sql(ADD, [3, "undone"])
+        session.sql(ADD, [4, "di"])
+        with db.transaction():
+            db.sql(ADD, [5, "ed"])
+        with failing(db.transaction()):
+            db.sql(ADD, [6, "undone"])
+        db.sql(ADD, [7, "undone"])
+    assert seen(db) == "ann ben di ed"
+    db.sql("BEGIN; DELETE FROM memo WHERE id = 1")
+    with db.transaction():
+        db.sql(ADD, [8, "flo"])
+    db.sql("ROLLBACK")
+    assert seen(db) == "ann ben di ed flo"
+
+
+@blocking
+@pytest.mark.parametrize("state", ["SELECT 1", "CREATE TEMP TABLE own (a int)"])
+def test_a_transaction_without_a_block_has_the_role_but_takes_no_calls(db, state):
+    db.sql(f"{state}; {AS_ANN}")
+    txn = db.transaction()
+    assert in_thread(seen, txn) == "ann"
+    db.sql(ADD, [3, "ann"])
+    in_thread(txn.rollback)
+    txn = db.transaction()
+    txn.sql("RESET ROLE")
+    txn.commit()
+    assert seen(db) == "ann ann"
+    assert db.sql("SELECT to_regclass('own') IS NOT NULL").scalar() == ("own" in state)
+
+
+@blocking
+def test_a_request_that_gets_the_thread_of_a_suspended_block_stays_out_of_it(db):
+    """As FastAPI runs a dependency that yields: each step in a context of its own, and in any thread."""
+
+    def dependency():
+        with db.transaction() as txn:
+            txn.sql(f"DELETE FROM memo; {AS_ANN}")
+            yield txn
+
+    def other_request():
+        db.sql(ADD, [3, "cy"])
+        db.kv.put(b"k", b"kept")
+        return seen(db), db.run(seen)
+
+    steps = dependency()
+    Context().run(next, steps)
+    assert Context().run(other_request) == ("ann ben cy", "ann ben cy")
+    in_thread(steps.close)
+    assert (seen(db), db.run(seen), db.kv.get(b"k")) == ("ann ben cy", "ann ben cy", b"kept")
+
+
+@blocking
+def test_a_block_outlasts_its_thread_and_ends_in_another(db):
+    txn = in_thread(lambda: db.transaction().__enter__())
+    txn.sql(ADD, [3, "cy"])
+    txn.__exit__(None, None, None)
+    with db.transaction() as txn:
+        collection = txn["memo"]
+        in_thread(txn.rollback)
+        db.sql(ADD, [4, "di"])
+    with pytest.raises(errors.TransactionClosed):
+        collection.delete_many({})
+    assert seen(db) == "ann ben cy di"
+
+
+@everywhere
+def test_a_new_thread_does_not_get_the_numbers_of_one_that_has_ended(db):
+    in_thread(db.sql, "SELECT nextval('ticket')")
+    for _ in range(2):
+        with pytest.raises(errors.NotInThatState):
+            in_thread(db.sql, "SELECT currval('ticket')")
+
+
+@everywhere
+def test_rows_without_columns_are_rows(db):
+    for _ in range(4):  # the later ones take the fast path
+        assert db.sql("SELECT FROM memo WHERE id = ?", [1]).fetchall() == [()]
+        assert db.sql("SELECT FROM memo WHERE id = 1 FOR UPDATE").fetchall() == [()]
+        assert db.sql("SELECT FROM memo").fetchall() == [(), ()]
+
+
+def test_ingest_is_refused_in_a_block():
+    with phantomdb.open(":memory:") as db, db.transaction(), pytest.raises(errors.InvalidTransactionState):
+        db.ingest([(b"a", b"1")])
+
+
+# -------------------------------------------------------------------- asyncio
+
+
+def awaited(test):
+    """Runs the coroutine function with a database of aio.open()."""
+
+    async def main():
+        async with phantomdb.aio.open(":memory:") as db:
+            await db.sql(
+                f"{SCHEMA}; INSERT INTO memo VALUES (1, 'ann'), (2, 'ben')".replace("PARTITION BY HASH (id)", "")
+            )
+            await asyncio.wait_for(test(db), PATIENCE_S)
+
+    asyncio.run(main())
+
+
+async def scalar(where, text=SEEN):
+    return (await where.sql(text)).scalar()
+
+
+def test_a_block_takes_the_calls_of_the_tasks_that_it_starts_and_of_no_others():
+    async def test(db):
+        may_write = asyncio.Event()
+
+        async def add(number, who):
+            await may_write.wait()
+            await db.sql(ADD, [number, who])
+
+        earlier = asyncio.create_task(add(3, "cy"))
+        with suppress(KeyError):
+            async with db.transaction():
+                may_write.set()
+                await asyncio.gather(add(4, "undone"), asyncio.wait_for(add(5, "undone"), PATIENCE_S), earlier)
+                raise KeyError
+        assert await scalar(db) == "ann ben cy"
+
+    awaited(test)
+
+
+def test_run_has_the_role_of_its_caller_also_in_another_task():
+    async def test(db):
+        await db.sql(AS_ANN)
+        assert await asyncio.gather(db.run(scalar), db.run(scalar), db.run(scalar)) == ["ann"] * 3
+
+    awaited(test)
+
+
+def test_each_task_keeps_its_numbers_when_sessions_change_hands(monkeypatch):
+    monkeypatch.setattr(tasks, "SESSIONS_MAX", 3)
+    monkeypatch.setattr(tasks, "BUSY_MAX", 2)
+
+    async def test(db):
+        all_have_one = asyncio.Barrier(12)
+
+        async def request():
+            number = await scalar(db, "SELECT nextval('ticket')")
+            await all_have_one.wait()
+            assert await scalar(db, "SELECT currval('ticket')") == await scalar(db, "SELECT lastval()") == number
+
+        await asyncio.gather(*(request() for _ in range(12)))
+
+    awaited(test)
+
+
+def test_a_feed_that_is_not_entered_has_the_changes_since_it_was_made():
+    async def test(db):
+        feeds = changes, keys, bell, events = db.changes(["memo"]), db.watch(), db.listen("bell"), db["memo"].watch()
+        await db.sql("INSERT INTO memo VALUES (3, 'cy'); NOTIFY bell, 'rung'")
+        await db.kv.put(b"k", b"")
+        assert ((await anext(changes)).changes[0].key, (await anext(keys)).changes[0].key) == ((3,), b"k")
+        assert ((await anext(bell)).payload, (await anext(events))["fullDocument"]["who"]) == ("rung", "cy")
+        for feed in feeds:
+            feed.close()
+
+    awaited(test)
