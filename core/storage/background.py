@@ -42,6 +42,7 @@ from phantomdb.core.storage.picker import Compaction
 from phantomdb.core.storage.reserve import reserve_of, segment_bytes
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.storage.tree import TableMeta, table_meta
+from phantomdb.core.storage.writability import Writability
 from phantomdb.core.support import clock
 
 if TYPE_CHECKING:
@@ -116,6 +117,7 @@ class Background:
             ]
         )
         self.reserve = reserve_of(store)
+        self.writability = Writability(self)
         try:
             if not self.options.read_only:
                 with contextlib.suppress(StorageError, CorruptionError, OutOfMemory):  # what can be read stays readable
@@ -638,7 +640,9 @@ class Background:
     def _keep_log(self) -> bool:
         if self.store.is_lost:  # nobody would ever find further commits
             self.control.refuse_writes()
+            self.writability.look()
             return False
+        self.writability.look()
         if self.options.durability == "interval":
             self.control.sync_commits()
         self._follow_disk()

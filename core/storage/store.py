@@ -184,6 +184,16 @@ class LocalStore(StoreFiles):
         """Whether only the disk's reserve is left (reserve.py)."""
         return self.background.reserve.is_full
 
+    @property
+    def has_stopped_writing(self) -> bool:
+        """Whether a standalone database takes no more writes until it is opened again."""
+        return self.background.writability.has_stopped
+
+    def can_write(self) -> bool:
+        """Tries the disk of a standalone database. The log says why not."""
+        with self.use():
+            return self.background.writability.probe()
+
     def now(self) -> int:
         """The timestamp of a snapshot that begins now. Commits in groups are newer than what is visible here."""
         routing = self.engine.routing

@@ -225,6 +225,13 @@ class AttachedStore(LocalStore):
         return bool(self.stats()["disk_full"])
 
     @property
+    def has_stopped_writing(self) -> bool:
+        return bool(self.stats()["writes_stopped"])
+
+    def can_write(self) -> bool:
+        return not self.has_stopped_writing
+
+    @property
     def is_lost(self) -> bool:
         return not self._attached.is_attached
 

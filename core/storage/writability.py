@@ -1,0 +1,72 @@
+"""Whether a standalone store can write: for a server's probes, and for the log. A node of a cluster checks its own
+disks (cluster/control/health.py)."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.storage.disk.files import CREATE
+from phantomdb.core.errors import ReadOnlyDatabase, StorageError, WritesStopped
+from phantomdb.core.storage.file_names import run_name
+
+if TYPE_CHECKING:
+    from phantomdb.core.storage.background import Background
+
+log = logging.getLogger("phantomdb.storage")
+
+
+class Writability:
+    """Logs each change of the reason why writes fail. Any thread may call its methods."""
+
+    def __init__(self, background: Background) -> None:
+        self._background, self._store = background, background.store
+        self.has_stopped = False  # until the database is opened again
+        self._logged: dict[str, str | None] = {}  # by the check that has found it
+        self._probing = threading.Lock()
+
+    @property
+    def _is_checked(self) -> bool:
+        return self._store.replica is None and not self._store.options.read_only
+
+    def look(self) -> str | None:
+        """Returns why writes fail, as far as that is known without touching the disk."""
+        if not self._is_checked:
+            return None
+        self.has_stopped = bool(self._store.control.statistics()["writes_stopped"])
+        reason: object = self._background.error
+        if self.has_stopped:
+            reason = ReadOnlyDatabase() if self._store.is_lost else WritesStopped()
+        elif self._background.reserve.is_full:
+            reason = "the disk is full"
+        return self._noted("look", reason)
+
+    def probe(self) -> bool:
+        """Whether writes succeed. It writes a byte, since a commit that the disk refuses leaves no trace."""
+        if not self._is_checked:
+            return True
+        files, reason = self._store.file_system, None
+        with self._probing:
+            if self.look() is not None:
+                return False
+            path = self._store.path(run_name(0))  # an opening removes such files
+            try:
+                with files.open(path, CREATE) as file:
+                    file.pwrite(b"\0", 0)
+            except StorageError as error:
+                reason = error
+            with suppress(StorageError):
+                files.unlink(path)
+            return self._noted("probe", reason) is None
+
+    def _noted(self, check: str, reason: object) -> str | None:
+        """The server's log takes the first line as the event. The second is for that of a program."""
+        text = None if reason is None else str(reason)
+        before, self._logged[check] = self._logged.get(check), text
+        if text is not None and (before is None or (self.has_stopped and text != before)):
+            log.error("cannot write\n%s", text, extra={"facts": {"error": text}})
+        elif text is None and before is not None:
+            log.warning("can write again")
+        return text
