@@ -10,9 +10,9 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.core.errors import SnapshotTooOld
-from phantomdb.core.storage.feed import open_feed
+from phantomdb.core.storage.consumers import PREFIX as CATALOG_PREFIX
+from phantomdb.core.storage.feed import ROWS_PREFIX, open_feed
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.sharding.changes import BATCH_BYTES_MAX, Changes
 
@@ -31,11 +31,11 @@ def snapshot_of(store: LocalStore, timestamp: int = 0) -> Snapshot:
 
 class Commits:
     """Reads on from the timestamp `after`, and keeps what it has yet to read. Raises FeedLost or SnapshotTooOld if
-    that is gone, or if a commit is too large; after any error it can only be closed."""
+    that is gone, or if a commit has more than `bytes_max`; after any error it can only be closed."""
 
-    def __init__(self, store: LocalStore, after: int) -> None:
-        self._store, self._position = store, after
-        self._root = {prefix: Changes(store) for prefix in KEYSPACES}
+    def __init__(self, store: LocalStore, after: int, bytes_max: int | None = None) -> None:
+        self._store, self._position, bytes_max = store, after, bytes_max or BATCH_BYTES_MAX
+        self._root = {prefix: Changes(store, bytes_max) for prefix in KEYSPACES}
         self._ahead: dict[int, tuple[int, list[Write]]] = {}  # read, but later than was asked for
         with ExitStack() as stack:
             try:
@@ -44,7 +44,7 @@ class Commits:
                 self._kept = stack.enter_context(snapshot_of(store))
             # A node's log has a commit across groups in several entries; only the feed of rows puts them together.
             self._feeds = {
-                prefix: stack.enter_context(closing(open_feed(store, prefix, after, BATCH_BYTES_MAX)))
+                prefix: stack.enter_context(closing(open_feed(store, prefix, after, bytes_max)))
                 for prefix in (KEYSPACES if store.replica is None else (ROWS_PREFIX,))
             }
             stack.pop_all()

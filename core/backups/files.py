@@ -20,11 +20,12 @@ if TYPE_CHECKING:
     from phantomdb.core.backups.places import Place
 
 T = TypeVar("T")
-MAGIC, VERSION = b"PHBK", 3
+MAGIC, VERSION = b"PHBK", 4
 BASE: Final = "base"
 PART: Final = "part"
 CHANGES: Final = "changes"
 CLAIM: Final = "claim"
+BACKLOG_RUN: Final = 1 << 32  # its parts hold Changes
 _NAME = re.compile(
     r"([0-9a-f]{16})-(base|part|changes|claim)-(\d{20})-(\d{20})-(\d{1,12})-(\d{1,12})(\.tmp)?", re.ASCII
 )
@@ -54,6 +55,7 @@ class Head(msgspec.Struct, omit_defaults=True):
     partitions: int
     options: dict[str, StoredValue]
     runs: list[int] = []  # of each part, if the base has more than one run: parts.py
+    since: int = 0  # the timestamp of its rows, if the parts of BACKLOG_RUN have the commits from there: backlog.py
 
 
 class Changes(msgspec.Struct):
@@ -106,7 +108,9 @@ def file_named(name: str) -> File | None:
 def encoded(file: File, label: Label, content: object) -> tuple[File, bytes]:
     """The file with its size, and its bytes. The checksum covers the name, so no file passes for another."""
     body = lz4.frame.compress(msgspec.msgpack.encode((label, content)))
-    version = VERSION if isinstance(content, Head) and content.runs else 2  # earlier releases read all the rest
+    version = 2  # earlier releases read all that they can
+    if isinstance(content, Head) and content.runs:
+        version = 4 if content.since else 3
     data = MAGIC + bytes((version,)) + _checksum(file, body) + body
     return file._replace(size=len(data)), data
 

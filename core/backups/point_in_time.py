@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
+from phantomdb.core.backups.backlog import copy_with_backlog
+from phantomdb.core.backups.commits import snapshot_of
 from phantomdb.core.errors import InvalidArgument, SnapshotTooOld
 from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options
@@ -53,13 +55,12 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
     with building(store.file_system, target):
         try:
             with (
-                everything_at(store, moment) as kinds,
+                snapshot_of(store, moment) as held,
                 new_store(target, options.with_values(store.stored.known_at(moment))) as restored,
             ):
                 restored.raise_format(store.format if store.format > FORMAT_REPLICATED else 0)
-                for prefix, snapshot in kinds:
-                    if prefix != stored_options.PREFIX:  # a cluster's; the new database has its own
-                        restored.ingest(prefix, snapshot.scan())
+                prefixes = {*PREFIXES} - {stored_options.PREFIX}  # that is a cluster's; the new database has its own
+                copy_with_backlog(store, held.timestamp, prefixes, restored)
         except SnapshotTooOld:
             oldest = moment_of(source.stats()["oldest_readable_ts"])
             raise SnapshotTooOld(

@@ -5,17 +5,17 @@ from __future__ import annotations
 import heapq
 import os
 from collections.abc import Callable, Iterator
-from itertools import groupby, repeat
+from itertools import chain, groupby, repeat
 from operator import itemgetter
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 import msgspec
 
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
-from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.backups.archive import Archive
+from phantomdb.core.backups.backlog import Backlog, redo
 from phantomdb.core.backups.contents import Contents, shown
-from phantomdb.core.backups.files import Changes, File, Head, Label, Part, Write, read
+from phantomdb.core.backups.files import BACKLOG_RUN, Changes, Commit, File, Head, Label, Part, read
 from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NewerFormat, SnapshotTooOld
 from phantomdb.core.options import Options, StoredValue
 from phantomdb.core.storage.building import building, discard, new_store, write_api_keys
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Progress = Callable[[str, int, int], None]
-BATCH_BYTES, PAIR_BYTES = 1 << 20, 50  # of one commit to the new database; what a pair counts besides its bytes
 
 
 class Restored(NamedTuple):
@@ -168,17 +167,19 @@ class _Restore:
         head = self._read(self._base, Head)
         with new_store(folder, Options(partitions=head.partitions).with_values(self._options(head))) as store:
             _raise_format(store, head.format)
-            for prefix, pairs in groupby(heapq.merge(*map(self._pairs, self._runs(head))), itemgetter(0)):
+            runs = self._runs(head)
+            backlog = (commit for file in runs.pop(BACKLOG_RUN, ()) for commit in self._read(file, Changes).commits)
+            for prefix, pairs in groupby(heapq.merge(*map(self._pairs, runs.values())), itemgetter(0)):
                 store.ingest(prefix, map(itemgetter(1), pairs))
-            _apply(store, self._writes(store))
+            redo(store, Backlog(head.since or self._base.start, chain(backlog, self._commits(store))))
 
-    def _runs(self, head: Head) -> list[list[File]]:
+    def _runs(self, head: Head) -> dict[int, list[File]]:
         if head.runs and len(head.runs) != len(self._parts):
             raise Unusable(self._base, "is damaged")
         runs: dict[int, list[File]] = {}
         for file in self._parts:
             runs.setdefault(head.runs[file.number] if head.runs else 0, []).append(file)
-        return list(runs.values())
+        return runs
 
     def _pairs(self, run: list[File]) -> Iterator[tuple[int, tuple[bytes, bytes]]]:
         """Yields each pair of the run after its keyspace."""
@@ -202,42 +203,17 @@ class _Restore:
                 return head.options if label is None else label.options.known_at(self.moment)
         raise fault
 
-    def _writes(self, store: LocalStore) -> Iterator[tuple[int, list[Write]]]:
+    def _commits(self, store: LocalStore) -> Iterator[Commit]:
         after = self._base.start
         for file in self._changes:
             changes = self._read(file, Changes)
             if file.start < after and all(timestamp != after for timestamp, _ in changes.commits):
                 raise Unusable(file, "was written by another copy of the database than the base")
             _raise_format(store, changes.format)
-            for timestamp, writes in changes.commits:
-                if after < timestamp <= self.moment:
-                    yield from writes
+            yield from (commit for commit in changes.commits if after < commit[0] <= self.moment)
 
 
 def _raise_format(store: LocalStore, version: int) -> None:
     if version > FORMAT_VERSION:
         raise NewerFormat
     store.raise_format(version)
-
-
-def _apply(store: LocalStore, commits: Iterator[tuple[int, list[Write]]]) -> None:
-    """Nobody sees the database yet, so many commits go into one."""
-    waiting: dict[int, dict[bytes, bytes | None]] = {}
-    size = 0
-
-    def write() -> None:
-        while waiting:
-            prefix, pairs = waiting.popitem()
-            KeySpace(store.engine, prefix).write(pairs)
-
-    for prefix, writes in commits:
-        for key, value, stop in writes:
-            if stop is None:
-                waiting.setdefault(prefix, {})[key] = value
-                size += PAIR_BYTES + len(key) + len(value or b"")
-            if stop is not None or size >= BATCH_BYTES:
-                write()
-                size = 0
-            if stop is not None:
-                KeySpace(store.engine, prefix).delete_range(key, stop or None)  # empty: the keyspace's end
-    write()

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
 from phantomdb.core.backups.ages import Ages
 from phantomdb.core.backups.archive import Archive, claim
+from phantomdb.core.backups.backlog import Backlog, backlog_of, commit_bytes
 from phantomdb.core.backups.commits import Commits, snapshot_of
 from phantomdb.core.backups.contents import Contents
 from phantomdb.core.backups.continuation import admit, commits_after
 from phantomdb.core.backups.files import (
+    BACKLOG_RUN,
     BASE,
     CHANGES,
     PART,
@@ -27,7 +29,7 @@ from phantomdb.core.backups.files import (
     read,
     read_label,
 )
-from phantomdb.core.backups.parts import PAIR_BYTES, AskGroups, Order, Written, part_of, root_parts, sharded_ids
+from phantomdb.core.backups.parts import AskGroups, Order, Written, part_of, root_parts, sharded_ids
 from phantomdb.core.errors import (
     CorruptionError,
     DiskFull,
@@ -38,6 +40,7 @@ from phantomdb.core.errors import (
     WritesStopped,
 )
 from phantomdb.core.storage.history import new_id, save
+from phantomdb.core.storage.limits import FORMAT_OF_BACKLOGS
 from phantomdb.core.storage.sharding.pages import groups_of
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
 from phantomdb.core.storage.timestamps import clock_ts
@@ -55,6 +58,24 @@ SERIES_REMEMBERED = 16  # besides those of this place: the server may return to 
 
 class NoRoomForBase(Exception):
     """The place is too full for a base. The writer has removed the parts, and can go on with changes."""
+
+
+def _in_files(source: Iterable[Commit]) -> Iterator[list[Commit]]:
+    """Groups commits by the size of a file."""
+    commits: list[Commit] = []
+    size = 0
+    try:
+        for commit in source:
+            commits.append(commit)
+            if (size := size + commit_bytes(commit)) >= FILE_BYTES:
+                yield commits
+                commits, size = [], 0
+    except FeedLost:  # the commits before one that is too large stay restorable
+        if commits:
+            yield commits
+        raise
+    if commits:
+        yield commits
 
 
 class Writer:
@@ -264,29 +285,15 @@ class Writer:
             self._patiently(lambda: self._list(renews_claim=True))
 
     def _add_changes(self, until: int) -> None:
-        commits: list[Commit] = []
-        size = 0
-        try:
-            for commit in self._commits.until(until):
-                commits.append(commit)
-                size += sum(
-                    [PAIR_BYTES + len(key) + len(value or b"") for _, writes in commit[1] for key, value, _ in writes]
-                )
-                if size >= FILE_BYTES:
-                    self._write_changes(commits)
-                    commits, size = [], 0
-        except FeedLost:  # the commits before one that is too large stay restorable
+        for commits in _in_files(self._commits.until(until)):
             self._write_changes(commits)
-            raise
-        self._write_changes(commits)
 
     def _write_changes(self, commits: list[Commit]) -> None:
-        if commits:
-            file = File(self._series, CHANGES, self._position, commits[-1][0])
-            if self._store.replica is None:  # a cluster loses no commit, and its last upload must need no majority
-                self._remember(file.end)
-            self._predecessor = self._write(file, self._label(self._predecessor), Changes(self._store.format, commits))
-            self._position = file.end
+        file = File(self._series, CHANGES, self._position, commits[-1][0])
+        if self._store.replica is None:  # a cluster loses no commit, and its last upload must need no majority
+            self._remember(file.end)
+        self._predecessor = self._write(file, self._label(self._predecessor), Changes(self._store.format, commits))
+        self._position = file.end
 
     def add_base(self, between: Callable[[], object] = lambda: None, ask: AskGroups | None = None) -> None:
         """Uploads a base. `between` is called after each part. It may add changes, so that a long base does not hold
@@ -302,13 +309,15 @@ class Writer:
             self._running, last, options = base, self._predecessor, store.stored.known
             try:
                 runs: list[int] = []
-                for part, run in self._write_parts(base._replace(kind=PART), now.timestamp, ask):
-                    last = part
-                    runs.append(run)
-                    between()
-                    if self._running is None:
-                        raise NoRoomForBase(f"{self._place.name} is full: a base had to give way to commits")
-                head = Head(store.format, store.manifest.partitions, options, runs if any(runs) else [])
+                with self._backlog(now.timestamp) as backlog:
+                    for part, run in self._write_parts(base._replace(kind=PART), backlog, ask):
+                        last = part
+                        runs.append(run)
+                        between()
+                        if self._running is None:
+                            raise NoRoomForBase(f"{self._place.name} is full: a base had to give way to commits")
+                since = backlog.since if BACKLOG_RUN in runs else 0
+                head = Head(store.format, store.manifest.partitions, options, runs if any(runs) else [], since)
                 self.base = self._write(base._replace(number=len(runs)), self._label(last), head)
             finally:
                 self._running = None
@@ -316,9 +325,19 @@ class Writer:
         if self._position == base.start:
             self._predecessor = self.base
 
-    def _write_parts(self, file: File, snapshot: int, ask: AskGroups | None) -> Iterator[tuple[File, int]]:
+    def _backlog(self, until: int) -> AbstractContextManager[Backlog]:
+        """A base has none while the cluster may have a node that could not go on with it."""
+        if self._store.allowed_format() < FORMAT_OF_BACKLOGS:
+            return nullcontext(Backlog(until, ()))
+        return backlog_of(self._store, until)
+
+    def _write_parts(self, file: File, backlog: Backlog, ask: AskGroups | None) -> Iterator[tuple[File, int]]:
         """Yields each part when it is written, with the hash slots of its run. Those of the root's run are 0."""
-        store, last = self._store, self._predecessor
+        store, last, snapshot = self._store, self._predecessor, backlog.since
+        for commits in _in_files(backlog.commits):
+            last = self._write(file, self._label(last), Changes(store.format, commits))
+            file = file._replace(number=file.number + 1)
+            yield last, BACKLOG_RUN
         sharded = [] if ask is None else sharded_ids(store, snapshot)
         for part in root_parts(store, snapshot, sharded, FILE_BYTES):
             last = self._write(file, self._label(last), part)

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import closing, suppress
+from itertools import starmap
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.errors import FeedLost
 from phantomdb.core.errors.statements import UndefinedTable, WrongObjectType
-from phantomdb.core.storage.feed import MOST_BATCH_BYTES
-from phantomdb.core.tables.changes import CHANGE_BYTES, RowChange
+from phantomdb.core.storage.feed import MOST_BATCH_BYTES, Batch, Change, open_feed
+from phantomdb.core.tables.changes import CHANGE_BYTES, RowChange, RowDecoder
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
@@ -45,17 +46,28 @@ class NamedTables:
     def table(self, number: int, timestamp: int) -> Table:
         return self._engine.tables.catalogs.as_of(timestamp).table(number)
 
-    def rows(self, numbers: Iterable[int], timestamp: int) -> Iterator[RowChange]:
-        """All rows of these tables, as inserts. Raises FeedLost if they are more than a commit may have."""
-        size = 0
+    def rows(self, numbers: Collection[int], timestamp: int) -> Iterator[RowChange]:
+        """All rows of these tables, as inserts; in the order of their writes if this commit has created their table.
+        Raises FeedLost if they are more than a commit may have."""
+        earlier, size = self._engine.tables.catalogs.as_of(timestamp - 1), 0
         with KeySpace(self._engine.store.engine, ROWS_PREFIX).snapshot_at(timestamp) as snapshot:
-            for number in numbers:
+            for number in filter(earlier.get, numbers):
                 layout = self._engine.tables.layouts.of(table := self.table(number, timestamp))
                 for key, record in snapshot.scan(*layout.range()):
                     if (size := size + CHANGE_BYTES + len(record)) > MOST_BATCH_BYTES:
                         raise FeedLost(f'the table that has got the name "{table.name}" is too large for a batch')
                     row = layout.decode(key, record, snapshot)
                     yield RowChange(table, layout.key_values(key, row), None, row)
+        if created := [number for number in numbers if earlier.get(number) is None]:
+            yield from self._first_rows(created, timestamp)
+
+    def _first_rows(self, numbers: list[int], timestamp: int) -> list[RowChange]:
+        with closing(open_feed(self._engine.store, ROWS_PREFIX, timestamp - 1, wanted=lambda _until: numbers)) as feed:
+            if (found := feed.next_batch()) is None or found[0] != timestamp:
+                return []
+            with closing(RowDecoder(self._engine.tables, feed, numbers, True, timestamp - 1)) as decoder:
+                changes = decoder.decode(Batch(timestamp, tuple(starmap(Change, found[1]))))
+        return [change for change in changes if change.key is not None]
 
     def _commits(self, after_ts: int, first: bytes | None, until_ts: int, last: bytes | None) -> Iterator[int]:
         """The commits that have changed the catalog's version from `first` to `last`, in order, by bisection."""

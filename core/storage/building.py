@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.disk.files import CREATE, PosixFileSystem
@@ -89,10 +90,11 @@ class _UnfinishedStore(LocalStore):
 
 @contextmanager
 def new_store(target: str, options: Options) -> Iterator[LocalStore]:
-    """Inside building(): an empty store for the block to fill. Afterwards the store refuses reads at earlier
-    timestamps, which would show it half filled."""
-    with closing(_UnfinishedStore(target, options)) as store:
+    """Inside building(): an empty store for the block to fill, by ingest() and then backups.backlog.redo(). Its clock
+    stands before all commits that may be redone."""
+    with closing(_UnfinishedStore(target, replace(options, durability="none"))) as store:
+        store.control.stamp_next(0)
         yield store
         store.flush()
         with store.mutex:
-            store.manifest.append(Edit(gc_floor_ts=store.engine.visible_timestamp))
+            store.manifest.append(Edit(last_ts=store.engine.visible_timestamp, gc_floor_ts=store.control.gc_floor_ts()))

@@ -43,10 +43,9 @@ encode = msgspec.json.encode
 decode = msgspec.json.Decoder(Consumer).decode
 
 
-def without_history(key: bytes, value: bytes) -> tuple[bytes, bytes]:
-    """A row of the catalog, for a database whose rows are written anew. A consumer there is lost, or it would take the
-    empty past for a time without changes."""
-    return key, encode(Consumer(0, decode(value).owner)) if key.startswith(FIRST_KEY) else value
+def moved(value: bytes, position: int) -> bytes:
+    """The row of a consumer with another position."""
+    return encode(msgspec.structs.replace(decode(value), position=position))
 
 
 def followed_names(rows: Iterable[tuple[bytes, bytes]]) -> Followed:

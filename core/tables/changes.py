@@ -267,13 +267,22 @@ class RowDecoder:
             if (number := int.from_bytes(key[:ID_BYTES], "big")) in followed:
                 row_key = self._tables.layouts.of(tables[number]).without_shard_prefix(key)
                 marks.setdefault(row_key, []).extend([(sequence, key, piece) for sequence, piece in found])
+        prefixed = {
+            id_prefix(one): self._tables.layouts.of(tables[one]) for one in followed if tables[one].shard_prefix
+        }
+        stored = {  # rows without a mark were written in the order of their keys with the shard prefix
+            prefixed[key[:ID_BYTES]].without_shard_prefix(key): key
+            for key in sorted([key for key, _, stop in batch.changes if stop is None and key[:ID_BYTES] in prefixed])
+        }
         placed: list[tuple[int, bytes, RowChange]] = []
         for key, change in changes.items():
             if key in marks:
                 is_new = self._before is not None and change.old is None and key[:ID_BYTES] not in changes
-                placed += [(at, key, one) for at, one in self._steps(change, marks[key], is_new=is_new)]
+                placed += [
+                    (at, stored.get(key, key), one) for at, one in self._steps(change, marks[key], is_new=is_new)
+                ]
             elif change.table.id in followed:
-                placed.append((0, key, change))
+                placed.append((0, stored.get(key, key), change))
         rest = map(itemgetter(2), sorted(placed, key=itemgetter(0, 1)))
         return [*[next(rest) if change.table.id in followed else change for change in changes.values()], *rest]
 

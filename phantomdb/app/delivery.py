@@ -266,7 +266,11 @@ class _Delivery:
                 raise _Interrupted(str(error)) from None
             call_with_context(session, function, may_write=True)
 
-        run_until_committed(session, work, self._handler.function)
+        settings = session.settings.snapshot()
+        try:
+            run_until_committed(session, work, self._handler.function)
+        finally:
+            session.settings.restore(settings)  # the role or the tenant of one change must not serve the next
 
 
 def _described(session: ProgramSession, batch: ConsumerBatch[Result], change: RowChange) -> Change:

@@ -221,3 +221,18 @@ def test_a_handler_says_that_its_table_is_missing_or_a_partition(
         until(lambda: '"item" does not exist' in caplog.text)
         db.sql("CREATE TABLE whole (id int) PARTITION BY LIST (id); CREATE TABLE item PARTITION OF whole DEFAULT")
         until(lambda: 'follow "whole"' in caplog.text)
+
+
+def test_the_settings_of_a_handler_end_with_its_call() -> None:
+    app = phantomdb.App()
+
+    @app.on_change("item")
+    def as_clerk(context: Context, change: Change) -> None:
+        context.sql(
+            "INSERT INTO seen (name) VALUES (current_user || coalesce(current_setting('app.tenant', true), ''))"
+        )
+        context.sql("SET app.tenant = 'a'; SET ROLE clerk")
+
+    with phantomdb.open(":memory:", app=app) as db:
+        db.sql(f"CREATE ROLE clerk; {SCHEMA}; INSERT INTO item VALUES (1, 'a'), (2, 'b')")
+        assert seen(db, 2) == [db.sql("SELECT current_user").scalar()] * 2

@@ -75,6 +75,8 @@ class EngineControl:
         """Unblocks commits."""
     def reserve_timestamp(self) -> int:
         """Returns a timestamp that is larger than all earlier ones and that no commit will get."""
+    def stamp_next(self, ts: int) -> None:
+        """Gives the next commit this timestamp, for the replay of a history. The engine's clock goes back to 1970."""
     def publish_ingest(self, ts: int, first: bytes | None, last: bytes | None) -> None:
         """Makes `ts` visible: the timestamp of the tables just installed, whose keys range from `first` to `last`
         (None: the ingest failed). Commits must be paused, and all older ones must be on disk."""

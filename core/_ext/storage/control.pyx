@@ -399,6 +399,15 @@ cdef class EngineControl:
             mutex_unlock(&engine.commit_mutex)
         return ts
 
+    def stamp_next(self, uint64_t ts):
+        """Gives the next commit this timestamp, for the replay of a history. The engine's clock goes back to 1970."""
+        cdef Sharding *sharding = <Sharding *> self.engine.sharding
+        store_u64(&sharding.epoch_ns, -monotonic_ns())
+        with nogil:
+            mutex_lock(&self.engine.commit_mutex)
+            sharding.floor_ts = ts
+            mutex_unlock(&self.engine.commit_mutex)
+
     def publish_ingest(self, uint64_t ts, bytes first, bytes last):
         """Makes `ts` visible: the timestamp of the tables just installed, whose keys range from `first` to `last`
         (None: the ingest failed). Commits must be paused, and all older ones must be on disk."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core.backups.backlog import copy_with_backlog
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.options import Options
 from phantomdb.core.storage.building import new_store
@@ -34,6 +35,4 @@ def copy_rows(store: LocalStore, files: FileSystem, target: str, as_of_ts: int |
         KeySpace(store.engine, TABLES[0]).snapshot_at(as_of_ts or 0) as held,
         new_store(target, options.with_values(stored.known)) as copy,
     ):
-        for prefix in sorted({*range(256)} - {*OF_THE_CLUSTER}):
-            with KeySpace(store.engine, prefix).snapshot_at(held.timestamp) as snapshot:
-                copy.ingest(prefix, snapshot.scan())
+        copy_with_backlog(store, held.timestamp, {*range(256)} - {*OF_THE_CLUSTER}, copy)

@@ -34,6 +34,11 @@ def command(*words: object) -> Result:
     return CliRunner().invoke(app, [str(word) for word in words])
 
 
+def backlog(db: phantomdb.Database, consumer: str, table: str) -> list[list[object]]:
+    with db.changes([table], consumer=consumer, timeout_s=0) as feed:
+        return [[change[2:] for change in batch.changes] for batch in feed if batch.changes]
+
+
 @contextmanager
 def transfers(cluster: Cluster, node: int) -> Iterator[list[int]]:
     """Yields a list that grows with each commit."""
@@ -104,6 +109,9 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
         db.sql("UPDATE visit SET body = repeat(name, 5000) WHERE id <= 9")
         db.kv.put(b"key", b"value")
         db.sql("SELECT pg_create_consumer('mailer')")
+        db.sql("CREATE TABLE late (id int PRIMARY KEY) PARTITION BY HASH (id); INSERT INTO late VALUES (3), (1), (2)")
+        db.sql("SELECT pg_create_consumer('later')")
+        db.sql("INSERT INTO late VALUES (6), (5), (4); DELETE FROM late WHERE id = 5")
     with transfers(three, 1) as done:
         eventually(lambda: done)
         assert command("backup", f"phantomdb://{three.any.address}", tmp_path / "backup").exit_code == 0
@@ -114,12 +122,15 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
     with phantomdb.open(tmp_path / "folder") as db:
         assert db.sql("SELECT count(*), sum(money) FROM account").fetchone() == TOTALS
         db.verify()
+        transferred, late = backlog(db, "mailer", "account"), backlog(db, "later", "late")
+        assert transferred and late == [[(None, (6,)), (None, (5,)), (None, (4,)), ((5,), None)]]
+        assert backlog(db, "mailer", "late") == [[(None, (3,)), (None, (1,)), (None, (2,))], *late]
     with closing(Cluster(tmp_path / "new")) as new:
         spread(new.begin(3).any)
         for name in "123":
             (tmp_path / "new" / name).chmod(0o755)
         with monkeypatch.context() as patch:
-            patch.setattr(restoring, "_end", lambda *_: Path("/").read_bytes())  # any failure, at the last step
+            patch.setattr(restoring, "_redo", lambda *_: Path("/").read_bytes())  # any failure, after the catalog
             assert command("restore", tmp_path / "backup", f"phantomdb://{new.any.address}").exit_code
         assert command("restore", tmp_path / "backup", f"phantomdb://{new.nodes[2].address}").exit_code == 0
         eventually(new.is_whole)
@@ -130,8 +141,7 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
             assert db.sql("SELECT count(*) FROM visit, small WHERE name LIKE 'n%'").fetchone() == (301,)
             assert db.sql("SELECT count(*) FROM visit WHERE body = repeat(name, 5000)").fetchone() == (9,)
             assert db.kv.get(b"key") == b"value"
-            with pytest.raises(phantomdb.errors.ConsumerLost, match="without its past"):
-                db.changes(["account"], consumer="mailer")
+            assert (backlog(db, "mailer", "account"), backlog(db, "later", "late")) == (transferred, late)
             db.verify()
 
 

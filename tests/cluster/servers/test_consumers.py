@@ -29,8 +29,10 @@ def note(context, change):
 
 
 def raise_all(db: Any, money: int) -> None:
-    """In one commit across the groups, and then in one of a single group."""
-    db.sql("UPDATE account SET money = ? WHERE id > 1", [money])
+    """In one commit across the groups, against the order of the keys, and then in one of a single group."""
+    with db.transaction() as txn:
+        for (key,) in txn.sql("SELECT id FROM account WHERE id > 1 ORDER BY id DESC").fetchall():
+            txn.sql("UPDATE account SET money = ? WHERE id = ?", [money, key])
     db.sql("UPDATE account SET money = ? WHERE id = 1", [money])
 
 
@@ -72,9 +74,7 @@ def test_groups_keep_versions_for_a_consumer_through_a_split_and_a_restart_of_al
             assert max(compact_beyond(newest)) <= position
             with db.changes(["account"], consumer="mailer") as feed:
                 changes = list(taken(feed, 2 * ACCOUNTS))
-            assert sorted(changes, key=lambda change: change[0]) == [
-                (key, money, money + 1) for key in range(1, ACCOUNTS + 1) for money in (100, 101)
-            ]
+            assert changes == [(key, money, money + 1) for money in (100, 101) for key in range(ACCOUNTS, 0, -1)]
             eventually(lambda: min(compact_beyond(db.timestamp)) > position)
 
 
@@ -103,9 +103,7 @@ def test_a_consumer_and_a_handler_go_on_when_the_leader_is_killed(
         next(server for server in servers if server.address == leader).process.kill()
         raise_all(db, 3)
         changes += taken(feed, 17)
-        assert sorted(changes, key=lambda change: change[0]) == [
-            (key, money, money + 1) for key in range(1, 9) for money in range(3)
-        ]
+        assert changes == [(key, money, money + 1) for money in range(3) for key in range(8, 0, -1)]
         firsts = "SELECT id, money FROM handled GROUP BY id, money ORDER BY id, min(at)"
         eventually(lambda: len(db.sql(firsts).fetchall()) == 32)
         assert db.sql(firsts).fetchall() == [(key, money) for key in range(1, 9) for money in range(4)]

@@ -135,7 +135,8 @@ def test_only_one_of_two_transactions_acknowledges_a_batch(db: phantomdb.Databas
     with pytest.raises((errors.AlreadyAcknowledged, errors.RetryableConflict)):
         with db.transaction(isolation=isolation) as late:
             late.sql("INSERT INTO other VALUES (1, '')")
-            batch.ack()
+            with db.session() as other:
+                batch.ack(other)
             batch.ack(late)
     with pytest.raises(errors.AlreadyAcknowledged):
         batch.ack()

@@ -2,7 +2,11 @@
 
     one commit      the rules of the declared tables, the backup's counters, and a note that a restore is under way
     many commits    the rows
-    one commit      the catalog and the last of db.kv: only now is a table visible. The note goes
+    one commit      the catalog and the last of db.kv: only now is a table visible
+    many commits    the backlog of consumers, if there is one. The last commit removes the note
+
+With a backlog, rows and catalog are those of the oldest consumer's position (core/backups/backlog.py). A cluster gives
+the redone commits new timestamps, so each consumer gets its position when the redo passes the one that it had.
 
 After an interruption the note allows the same command again, which removes what the last one has left.
 """
@@ -11,20 +15,24 @@ from __future__ import annotations
 
 import os
 import threading
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
+from itertools import chain, pairwise
 
 from msgspec.structs import replace
 
 from phantomdb.cluster.groups.map import PREFIX as NOTE_PREFIX
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, COUNTERS, ROWS_PREFIX, VERSION_KEY, after
+from phantomdb.core.backups.backlog import Backlog, add_writes, backlog_of
+from phantomdb.core.backups.files import Write
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, CONSUMERS, COUNTERS, ROWS_PREFIX, VERSION_KEY, after
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.options import Options
-from phantomdb.core.storage.consumers import without_history
+from phantomdb.core.storage.consumers import decode, moved
 from phantomdb.core.storage.history import database_of, history_of, save
 from phantomdb.core.storage.limits import FORMAT_OF_LARGE_VALUES, KV_PREFIX
 from phantomdb.core.storage.sharding import rules
@@ -37,7 +45,9 @@ TOKEN_BYTES = 16
 PART_BYTES = 2 << 20
 ROW_BYTES = 100  # what a row counts in a part besides its key and value
 TIMEOUT_S = 60.0
+_NOT_REDONE = CONSUMERS, COUNTERS
 Pair = tuple[bytes, bytes]
+Step = Callable[[KeyTransaction], None]
 
 
 class Restoring:
@@ -86,16 +96,77 @@ class Restoring:
             commit(partial(_write, note, prefix, part))
             self.done += sum(len(key) + len(value) for key, value in part)
 
-        for part in _parts(KeySpace(backup.store.engine, ROWS_PREFIX).scan()):
-            write(ROWS_PREFIX, part)
-        last_keys: list[Pair] = []  # no catalog hides db.kv, so as much as possible of it waits for the last commit
-        for part in _parts(KeySpace(backup.store.engine, KV_PREFIX).scan()):
-            if last_keys:
-                write(KV_PREFIX, last_keys)
-            last_keys = part
-        database.store.share_options(backup.store.stored.known)
-        save(database.store, replace(history_of(database.store), database=database_of(backup.store)))
-        commit(partial(_end, backup, note, last_keys))
+        with backlog_of(backup.store, backup.timestamp) as backlog:
+            with KeySpace(backup.store.engine, ROWS_PREFIX).snapshot_at(backlog.since) as rows:
+                for part in _parts(rows.scan()):
+                    write(ROWS_PREFIX, part)
+            last_keys: list[Pair] = []  # no catalog hides db.kv, so as much as possible of it waits for the catalog
+            for part in _parts(KeySpace(backup.store.engine, KV_PREFIX).scan()):
+                if last_keys:
+                    write(KV_PREFIX, last_keys)
+                last_keys = part
+            database.store.share_options(backup.store.stored.known)
+            save(database.store, replace(history_of(database.store), database=database_of(backup.store)))
+            steps = _steps(backup, backlog, last_keys)
+            for step, following in pairwise(chain(steps, [None])):
+                assert step is not None
+                note = commit(partial(_take_step, note, step, is_last=following is None))
+
+
+def _steps(backup: Database, backlog: Backlog, last_keys: list[Pair]) -> Iterator[Step]:
+    """The commits that follow the rows. Counters and consumers come as they are at the end of the backup."""
+    catalog = KeySpace(backup.store.engine, CATALOG_PREFIX)
+    consumers = list(catalog.scan(CONSUMERS, after(CONSUMERS)))
+    with catalog.snapshot_at(backlog.since) as earlier:
+        definitions = [row for row in earlier.scan() if not row[0].startswith(_NOT_REDONE)]
+    definitions += [*catalog.scan(COUNTERS, after(COUNTERS)), *[(key, moved(value, 0)) for key, value in consumers]]
+    yield partial(_write_catalog, definitions, last_keys)
+    waiting = deque(sorted((decode(value).position, key, value) for key, value in consumers))
+    while waiting and waiting[0][0] < backlog.since:  # these are lost
+        waiting.popleft()
+    for timestamp, parts in backlog.commits:
+        if writes := [(prefix, found) for prefix, own in parts if (found := _redone(prefix, own))]:
+            passed = []
+            while waiting and waiting[0][0] < timestamp:
+                passed.append(waiting.popleft()[1:])
+            yield partial(_redo, passed, writes)
+    if waiting:
+        yield partial(_redo, [consumer[1:] for consumer in waiting], [])
+
+
+def _redone(prefix: int, writes: list[Write]) -> list[Write]:
+    if prefix == CATALOG_PREFIX:
+        return [write for write in writes if not write[0].startswith(_NOT_REDONE)]
+    return writes if prefix == ROWS_PREFIX else []
+
+
+def _write_catalog(definitions: list[Pair], last_keys: list[Pair], transaction: KeyTransaction) -> None:
+    TransactionKeySpace(transaction.core, KV_PREFIX).write(last_keys)
+    transaction.kv.delete_range()
+    transaction.kv.write(definitions)
+
+
+def _redo(consumers: list[Pair], parts: list[tuple[int, list[Write]]], transaction: KeyTransaction) -> None:
+    """The `consumers` have acknowledged all earlier commits."""
+    transaction.kv.write([(key, moved(value, transaction.snapshot_timestamp)) for key, value in consumers])
+    for prefix, writes in parts:
+        add_writes(transaction.core, prefix, writes)
+
+
+def _take_step(note: bytes, step: Step, transaction: KeyTransaction, *, is_last: bool) -> bytes:
+    """Returns the note, which follows the catalog's version."""
+    _require_undisturbed(note, transaction)
+    step(transaction)
+    notes, renewed = TransactionKeySpace(transaction.core, NOTE_PREFIX), _note(note[:TOKEN_BYTES], transaction)
+    if is_last:
+        notes.delete(NOTE)
+    elif renewed != note:
+        notes.put(NOTE, renewed)
+    return renewed
+
+
+def _note(token: bytes, transaction: KeyTransaction) -> bytes:
+    return token + (transaction.kv.get(VERSION_KEY) or b"")
 
 
 def _begin(backup: Database, allowed_format: int, transaction: KeyTransaction) -> bytes:
@@ -105,6 +176,8 @@ def _begin(backup: Database, allowed_format: int, transaction: KeyTransaction) -
     if note is not None and note[TOKEN_BYTES:] == version:
         space(ROWS_PREFIX).delete_range()
         space(KV_PREFIX).delete_range()
+        if any(True for _ in catalog.scan(CONSUMERS, after(CONSUMERS), limit=1)):  # it had come to the backlog
+            catalog.delete_range()
     elif any(True for _ in catalog.scan(COUNTERS, after(COUNTERS), limit=1)) or any(
         True for _ in space(KV_PREFIX).scan(limit=1)
     ):
@@ -118,7 +191,7 @@ def _begin(backup: Database, allowed_format: int, transaction: KeyTransaction) -
             if isinstance(table, Table):
                 wanted |= rules_of(tables.layouts.of(table), allowed_format)
         write_rules(rule_rows, wanted)
-    notes.put(NOTE, note := os.urandom(TOKEN_BYTES) + version)
+    notes.put(NOTE, note := _note(os.urandom(TOKEN_BYTES), transaction))
     return note
 
 
@@ -133,13 +206,6 @@ def _require_undisturbed(note: bytes, transaction: KeyTransaction) -> None:
 def _write(note: bytes, prefix: int, part: list[Pair], transaction: KeyTransaction) -> None:
     _require_undisturbed(note, transaction)
     TransactionKeySpace(transaction.core, prefix).write(part)
-
-
-def _end(backup: Database, note: bytes, last_keys: list[Pair], transaction: KeyTransaction) -> None:
-    _write(note, KV_PREFIX, last_keys, transaction)
-    transaction.kv.delete_range()
-    transaction.kv.write([without_history(*row) for row in KeySpace(backup.store.engine, CATALOG_PREFIX).scan()])
-    TransactionKeySpace(transaction.core, NOTE_PREFIX).delete(NOTE)
 
 
 def _parts(pairs: Iterable[Pair]) -> Iterator[list[Pair]]:
