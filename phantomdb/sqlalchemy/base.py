@@ -13,19 +13,19 @@ import json
 import threading
 import weakref
 from collections.abc import Callable, Sequence
-from copy import copy
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Self
 from urllib.parse import quote, urlencode, urlunsplit
 
 from sqlalchemy import event, exc, types, util
-from sqlalchemy.dialects.postgresql import ARRAY, HSTORE, INTERVAL, JSON, JSONB
+from sqlalchemy.dialects.postgresql import ARRAY, ENUM, HSTORE, INTERVAL, JSON, JSONB
 from sqlalchemy.dialects.postgresql import ranges as pg_ranges
-from sqlalchemy.dialects.postgresql.base import PGDDLCompiler, PGDialect, PGExecutionContext, PGTypeCompiler
+from sqlalchemy.dialects.postgresql.base import PGDialect, PGExecutionContext, PGTypeCompiler
 
 from phantomdb.core.instance import MEMORY
 from phantomdb.core.types.ranges.values import Range, multirange_text, range_text
 from phantomdb.core.values import JSON_NULL, Interval, Kind, Type, with_documents
+from phantomdb.sqlalchemy.enumerations import EnumCompiler, GenericEnum
 from phantomdb.sqlalchemy.reflection import ReflectingDialect
 
 if TYPE_CHECKING:
@@ -210,12 +210,7 @@ class PhantomExecutionContext(PGExecutionContext):
 _UNTYPED = {Kind.INTERVAL: _Interval(), Kind.JSON: _Jsonb()}
 
 
-class _DefinitionCompiler(PGDDLCompiler):
-    def __init__(self, dialect: Any, *arguments: Any, **options: Any) -> None:
-        dialect = copy(dialect)
-        dialect.supports_native_enum = False  # so that a generic Enum gets its CHECK
-        super().__init__(dialect, *arguments, **options)
-
+class _DefinitionCompiler(EnumCompiler):
     def visit_computed_column(self, generated: Computed, **_options: object) -> str:
         """Raises CompileError for `persisted=False`: generated columns are always stored."""
         if generated.persisted is False:
@@ -228,20 +223,14 @@ class _TypeCompiler(PGTypeCompiler):
     """Names types as they are reflected, so that Alembic sees no change."""
 
     def visit_VARCHAR(self, type_: types.String, **options: object) -> str:  # noqa: N802
-        return "TEXT" if type_.length is None else str(super().visit_VARCHAR(type_, **options))
+        visit = self.visit_TEXT if type_.length is None else super().visit_VARCHAR
+        return str(visit(type_, **options))
 
     def visit_INTERVAL(self, type_: INTERVAL, **options: object) -> str:  # noqa: N802
         """All intervals have microseconds, so a precision of 6 or more is left out."""
         if type_.precision is not None and type_.precision >= 6:
             type_ = INTERVAL(fields=type_.fields)
         return str(super().visit_INTERVAL(type_, **options))  # type: ignore[no-untyped-call]
-
-    def visit_enum(self, type_: types.Enum, **options: object) -> str:
-        """A generic Enum is text, so that Alembic can add a column of one; postgresql.ENUM is a type of its own."""
-        return str(self.visit_VARCHAR(type_, **options))
-
-    def visit_JSON(self, type_: types.JSON, **options: object) -> str:  # noqa: N802
-        return str(self.visit_JSONB(type_, **options))  # type: ignore[no-untyped-call]
 
 
 class BaseDialect(ReflectingDialect):
@@ -258,8 +247,10 @@ class BaseDialect(ReflectingDialect):
     type_compiler_cls = _TypeCompiler
     construct_arguments = []  # options are those of PostgreSQL: postgresql_where and so on
     colspecs = util.update_copy(
-        {kind: type_ for kind, type_ in PGDialect.colspecs.items() if kind is not types.Enum},
+        PGDialect.colspecs,
         {
+            types.Enum: GenericEnum,
+            ENUM: ENUM,
             types.JSON: _Json,
             JSONB: _Jsonb,
             HSTORE: _Hstore,

@@ -79,6 +79,7 @@ TYPES = [
     sa.ARRAY(sa.String),
     postgresql.ARRAY(sa.String(5)),
     sa.PickleType,
+    sa.String(collation="de-x-icu"),
     sa.Enum("a", "b", name="letter"),
     sa.Enum("a", "b", name="letter", native_enum=False, create_constraint=True),
     postgresql.ENUM("a", name="one"),
@@ -182,6 +183,22 @@ def test_the_operations_of_migrations_run(engine: sa.Engine) -> None:
         assert connection.execute(sa.text("SELECT * FROM thing")).mappings().all() == [
             {"id": 1, "number": 5, "letter": None}
         ]
+
+
+def test_migrations_create_the_type_of_an_enum_and_convert_a_column_of_text(engine: sa.Engine) -> None:
+    level, size = sa.Enum("low", "it's 100% :high?", name="Level"), sa.Enum("small", "large", name="size")
+    with engine.begin() as connection:
+        op = Operations(MigrationContext.configure(connection))
+        op.create_table("item", sa.Column("Level", sa.String(20)))
+        op.bulk_insert(sa.table("item", sa.column("Level")), [{"Level": label} for label in level.enums])
+        op.alter_column("item", "Level", type_=level)
+        op.add_column("item", sa.Column("sizes", sa.ARRAY(size), server_default="{large}"))
+        op.create_table("other", sa.Column("size", size))
+        assert connection.exec_driver_sql('SELECT * FROM item ORDER BY "Level"').all() == [
+            (label, ["large"]) for label in level.enums
+        ]
+        with pytest.raises(sa.exc.DBAPIError, match="already exists"):
+            op.add_column("item", sa.Column("more", sa.Enum("small", "huge", name="size")))
 
 
 ENVIRONMENT = """

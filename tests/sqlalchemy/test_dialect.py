@@ -430,6 +430,21 @@ def test_json_paths_and_operators_select_rows(engine: sa.Engine) -> None:
         assert connection.execute(query.where(table.c.x.contains({"c": "d"}))).all() == [({"b": [1, 2.5]}, "d", 2.5)]
 
 
+def test_a_generic_type_keeps_its_order_and_its_checks(engine: sa.Engine) -> None:
+    level, name = sa.Enum("low", "medium", "high", name="level"), sa.String(collation="de-x-icu")
+    table = sa.Table("t", sa.MetaData(), sa.Column("level", level), sa.Column("name", name), sa.Column("x", sa.JSON))
+    table.metadata.create_all(engine)
+    rows = [("low", "Ärger", {"zz": 1, "a": 2}), ("medium", "b", {}), ("high", "Z", {})]
+    with engine.begin() as connection:
+        connection.execute(table.insert().values(rows))
+        assert connection.execute(table.select().where(table.c.level > "low").order_by("level")).all() == rows[1:]
+        assert repr(connection.execute(table.select().order_by("name")).all()) == repr(rows)
+    with engine.begin() as connection, pytest.raises(sa.exc.DataError, match="hihg"):
+        connection.execute(table.insert().values(level="hihg"))
+    table.metadata.drop_all(engine)
+    assert sa.inspect(engine).get_enums() == []
+
+
 def test_json_null_is_none(engine: sa.Engine) -> None:
     table = sa.Table("t", sa.MetaData(), sa.Column("x", sa.JSON))
     table.metadata.create_all(engine)
