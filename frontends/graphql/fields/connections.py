@@ -221,10 +221,10 @@ class _Shapes:
                 ]
             ).encode()
         )
-        keys = [(rows.output_index(key.expression), key.expression.type) for key in order]
+        keys = [(rows.output_index(key.expression), key.expression) for key in order]
 
         def text(row: Any) -> str:
-            return pack(self.order_id, [_for_cursor(row[index], type_) for index, type_ in keys])
+            return pack(self.order_id, [_for_cursor(row[index], key) for index, key in keys])
 
         self._cursor = ValueShape(json_writer.QUOTED, text)
         self._type: Any = type_
@@ -286,11 +286,17 @@ class _Shapes:
         )
 
 
-def _for_cursor(value: object, type_: Type) -> object:
-    """A cursor's value gets its type from its class, which tells jsonb only for an object. Other JSON goes as its text,
-    which the comparison reads."""
-    is_json = type_.kind is Kind.JSON and value is not None
-    return to_text(value, type_) if is_json and not isinstance(value, dict) else value
+def _for_cursor(value: object, key: plan.Expression) -> object:
+    """A cursor's value gets its type from its class. Where that would tell another type, as for a vector's bytes or the
+    labels in an array, the value goes as its text, which the comparison reads in the type of the key."""
+    type_ = key.type
+    if type_.kind is Kind.JSON:
+        is_told = isinstance(value, dict)
+    elif type_.element is not None:
+        is_told = isinstance(key, plan.Field)  # a field of documents has the type of its values
+    else:
+        is_told = type_.is_primitive or type_.kind is not Kind.BYTES
+    return value if is_told or value is None else to_text(value, type_)
 
 
 def _named(expression: plan.Expression) -> tuple[Kind, str]:

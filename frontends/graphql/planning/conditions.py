@@ -70,7 +70,8 @@ def _as_stored(builder: Builder, value: Expression, operand: Expression) -> Expr
     """The operand as the tested column would hold it, so that what was read or written is found again: the real 4.7 is
     not the double 4.7, and the blanks that fill a char(5) do not count."""
     own, is_list = value.type.innermost, operand.type.element is not None
-    if own.is_padded and is_list and operand.type.element == TEXT:
+    is_parsed = own.is_padded or (value.type.element is not None and not own.is_primitive)
+    if is_parsed and is_list and operand.type.element == TEXT:
         return builder.cast(operand, array(replace(own, length=None)))
     if own != REAL or operand.type.innermost != DOUBLE:
         return operand

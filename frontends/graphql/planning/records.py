@@ -9,14 +9,14 @@ from graphql import GraphQLError
 
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import BIGINT, BOOL, JSON_TEXT, TEXT, Type, array, record
+from phantomdb.core.values import BIGINT, BOOL, JSON_TEXT, TEXT, Type, record
 from phantomdb.core.values.casts import caster, record_of, to_text
 from phantomdb.core.values.json_text import store_in_order as json_of_document
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.frontends.graphql.schema.records import type_of_record
-from phantomdb.frontends.graphql.schema.scalars import input_type, scalar_of
+from phantomdb.frontends.graphql.schema.scalars import input_type
 
 T = TypeVar("T")
 _RANGE_FIELDS = "lower", "upper", "lower_inc", "upper_inc", "isempty"  # SQL's functions for the columns of a range
@@ -100,8 +100,7 @@ def stored_value(type_: Type, entity: Entity | None, given: Any) -> Any:
     if type_ == JSON_TEXT:
         return json_of_document(given)
     if entity is None:
-        scalar = scalar_of(type_).type
-        return caster(scalar if type_.element is None else array(scalar), type_)(given)
+        return caster(input_type(type_), type_)(given)
     one = type_of_record(entity)
     if isinstance(given, list):
         items = [stored_value(one, entity, item) for item in given]
