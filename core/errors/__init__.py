@@ -162,8 +162,19 @@ class NotLeader(PhantomError):
 
 class CommitUnknown(PhantomError):
     code = "commit_unknown"
-    advice = "no majority of the cluster has confirmed the commit in time; it may take effect yet, or not at all"
+    advice = "the commit was not confirmed in time, or its sync has failed; it may take effect yet, or not at all"
     id: str  # set by a client of connect(), for db.outcome()
+
+
+class _SyncFailed(CommitUnknown, WritesStopped):
+    """The commit whose own sync has failed. The log may have it when the database is opened again."""
+
+    sqlstate = "08007"
+
+
+def commit_unknown(*arguments: Any, **more: Any) -> CommitUnknown:
+    """A file is named only if the cause is its sync, and not a cluster."""
+    return (_SyncFailed if more.get("path") else CommitUnknown)(*arguments, **more)
 
 
 class GroupUnavailable(PhantomError):
@@ -234,7 +245,7 @@ for _number, _class in {
     _status.SNAPSHOT_TOO_OLD: SnapshotTooOld,
     _status.FEED_LOST: FeedLost,
     _status.NOT_LEADER: NotLeader,
-    _status.COMMIT_UNKNOWN: CommitUnknown,
+    _status.COMMIT_UNKNOWN: commit_unknown,
     _status.READ_ONLY: ReadOnlyDatabase,
     _status.WRITE_SET_FULL: WriteSetFull,
 }.items():

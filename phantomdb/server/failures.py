@@ -95,6 +95,7 @@ class RateLimited(RequestError):
 
 # The first match counts.
 _STATUSES: tuple[tuple[type[PhantomError], int], ...] = (
+    (CommitUnknown, 504),
     (InsufficientPrivilege, 403),
     (RetryableConflict, 409),
     (LockNotAvailable, 409),
@@ -110,7 +111,6 @@ _STATUSES: tuple[tuple[type[PhantomError], int], ...] = (
     (OutOfMemory, 503),
     (NotLeader, 503),
     (GroupUnavailable, 503),
-    (CommitUnknown, 504),
 )
 
 

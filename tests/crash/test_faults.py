@@ -327,7 +327,7 @@ def test_a_failed_sync_stops_writing() -> None:
     disk.fail("sync", FIRST_LOG)
     with pytest.raises(WritesStopped) as caught:
         db.kv.put(b"a", b"2")
-    assert caught.value.code == "writes_stopped" and caught.value.errno == errno.EIO
+    assert caught.value.code == "commit_unknown" and caught.value.errno == errno.EIO
     for attempt in (
         lambda: db.kv.put(b"b", b"1"),
         lambda: db.kv.delete(b"a"),

@@ -36,8 +36,8 @@ from .platform cimport (add_u32, add_u64, condition_broadcast, condition_destroy
                         store_u32, store_u64, sub_u32, watch_forks)
 from .replicas.quorum cimport quorum_free, quorum_wait
 from .sharding cimport NEEDS_GRANT, RAISED, RULES_PREFIX, Sharding, next_stamp, note_rule
-from .status cimport (BUSY, CLOSED, CONFLICT, FAILED, FORKED, INVALID, NO_MEMORY, NO_OFFSET, NOT_LEADER, READ_ONLY,
-                      SNAPSHOT_TOO_OLD, TOO_LARGE, error_detail, fail, raise_status)
+from .status cimport (BUSY, CLOSED, COMMIT_UNKNOWN, CONFLICT, FAILED, FORKED, INVALID, NO_MEMORY, NO_OFFSET, NOT_LEADER,
+                      READ_ONLY, SNAPSHOT_TOO_OLD, TOO_LARGE, error_detail, fail, raise_status)
 from .status import keep_raised
 from .sstable.table cimport table_cache_free, table_cache_new
 from .transactions.validation cimport validate
@@ -577,6 +577,8 @@ cdef class Engine:
         sub_u32(&self.finishing, 1)
         if status < 0:
             store_u32(&self.failed, 1)
+            if status == FAILED:     # the record is in the log, and may be on the disk
+                status = error_detail().status = COMMIT_UNKNOWN
             return status
         # Log order is timestamp order, so all older commits are on disk too. Of the commits that one sync completes,
         # usually only the first to arrive has to advance visible_ts.

@@ -27,6 +27,7 @@ from phantomdb.core.errors import (
     PhantomError,
     RetryableConflict,
     SnapshotClosed,
+    WritesStopped,
 )
 from phantomdb.core.errors.statements import StatementCancelled, UndefinedCursor
 from phantomdb.core.query.result import Result
@@ -459,6 +460,8 @@ class Calls(SessionCalls):
         store, sessions = ReceiptStore.of(self.session.engine), self._server.sessions
         sessions.end_other(session, self._peer)
         timestamp = store.outcome(session, number)
+        if timestamp is None and self.database.stats()["writes_stopped"]:
+            raise WritesStopped("a sync has failed: the outcome is known only when the database has been opened again")
         if timestamp is None and (fence := self._fence(session)) is not None:  # it may run at another node
             if session == self._identity:
                 self._take_receipts(fence)

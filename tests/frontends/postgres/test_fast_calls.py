@@ -825,7 +825,7 @@ def test_a_commit_is_answered_when_the_disk_has_it(last: tuple[Any, ...]) -> Non
             outcomes += [ask(client, "simple", *one) for one in [("BEGIN",), (ADD, 1, 2)]]
         faulty.fail("sync")
         answers = client.ask(request("simple", *last))
-    assert not any(outcomes) and letters(answers).rstrip("Z") == "E" and answers[0].fields["R"] == "writes_stopped"
+    assert not any(outcomes) and letters(answers).rstrip("Z") == "E" and answers[0].fields["R"] == "commit_unknown"
     with phantomdb.open("/db", file_system=image) as db:
         assert db.sql(READ.format(1)).scalar() == 2
 

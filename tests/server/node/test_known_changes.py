@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors import WritesStopped
+from phantomdb.core.errors import CommitUnknown, WritesStopped
 from phantomdb.core.errors.statements import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage.locks import LockTable
@@ -222,8 +222,10 @@ def test_a_commit_is_answered_after_its_sync_or_with_its_error(monkeypatch: pyte
         until(lambda: db.sql(insert, [next(numbers)]).row_count and len(rounds) > 3)
         image = disk.crash_image("lost")
         faulty.fail("sync")
-        with pytest.raises(WritesStopped):
+        with pytest.raises(CommitUnknown) as caught:
             db.sql(insert, [-1])
+        with pytest.raises(WritesStopped):
+            db.outcome(caught.value.id)
         with suppress(WritesStopped):
             stack.close()
     with phantomdb.open("/shop", file_system=image) as recovered:
