@@ -42,6 +42,7 @@ class Sessions:
         """A session for one transaction, with the role and settings that it inherits."""
         self._instance.store.check_usable()
         session = self._instance.session(self._name)
+        session.is_implicit = True
         session.take_stored_settings()
         if inherited is not None:
             session.take_identity(*inherited)
@@ -49,7 +50,7 @@ class Sessions:
 
     def open_for_thread(self, inherited: Inherited | None = None) -> Session:
         session = self.open(inherited)
-        session.is_implicit = session.outlives_joined = True
+        session.outlives_joined = True
         with self._mutex:
             self._of_threads.add(session)
         return session

@@ -17,6 +17,7 @@ from phantomdb.core.files.loading import load as loading
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.dbapi.errors import sqlstate_of
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.blocks import outside
 from tests.support.waiting import granting_table, lock_waiters, until
 
 pytestmark = pytest.mark.variants("sharded")
@@ -349,14 +350,14 @@ def test_deferred_constraints_are_checked_at_commit(db: phantomdb.Database, one:
 def test_read_committed_works_in_a_transaction_of_the_program(db: phantomdb.Database) -> None:
     with db.transaction(isolation="read committed") as txn:
         txn.sql("UPDATE item SET n = n + 1 WHERE id = 1")
-        db.sql("UPDATE item SET n = 8 WHERE id = 2")
+        outside(db.sql, "UPDATE item SET n = 8 WHERE id = 2")
         txn.sql("UPDATE item SET n = n + 1 WHERE id = 2")
         txn.kv.put(b"k", b"v")
     assert db.sql("SELECT n FROM item WHERE id <= 2 ORDER BY id").fetchall() == [(1,), (9,)]
     assert db.kv.get(b"k") == b"v"
     with pytest.raises(RetryableConflict), db.transaction(isolation="read committed") as txn:
         txn.kv.put(b"k", txn.kv.get(b"k") or b"")
-        db.kv.put(b"k", b"w")
+        outside(db.kv.put, b"k", b"w")
 
 
 # -------------------------------------------------------------------- many at once

@@ -10,6 +10,7 @@ from pymongo.errors import BulkWriteError, DuplicateKeyError
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import ExclusionViolation, UniqueViolation
+from tests.support.blocks import outside
 from tests.support.shard_everything import shard_everything
 from tests.support.waiting import lock_waiters, until
 
@@ -102,7 +103,7 @@ def test_a_row_that_is_only_locked_is_a_duplicate_at_once(db, write):
     with db.transaction(isolation="read committed") as txn:
         txn.sql("SELECT * FROM t WHERE id = 1 FOR UPDATE")
         with pytest.raises(UniqueViolation):
-            WRITES[write](db)
+            outside(WRITES[write], db)
 
 
 def test_lock_timeout_ends_the_wait(db):

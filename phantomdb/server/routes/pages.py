@@ -13,6 +13,7 @@ import asyncio
 import os
 import secrets
 import tempfile
+import weakref
 from collections.abc import Callable
 from functools import partial
 from typing import IO, TYPE_CHECKING, Any
@@ -145,7 +146,8 @@ class Pages:
         try:
             if self._file is None:
                 folder = session.engine.store.options.temporary_folder
-                self._file = tempfile.TemporaryFile(dir=folder)  # noqa: SIM115  close() ends it
+                self._file = tempfile.TemporaryFile(dir=folder)  # noqa: SIM115  it outlasts the request
+                weakref.finalize(self, self._file.close)  # a server that stops closes no pages
             self._file.write(page)
             self._file.flush()
         except OSError as error:

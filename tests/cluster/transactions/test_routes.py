@@ -24,6 +24,7 @@ from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import CheckViolation, NotInThatState, UniqueViolation
 from phantomdb.protocol.questions import ask, nodes_at
+from tests.support.blocks import outside
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
 from tests.support.cluster.tenants import HERE, TABLES, lead_everywhere, number_of, tenants_at
 
@@ -328,7 +329,7 @@ def test_a_transaction_keeps_the_snapshot_of_its_beginning(
 ) -> None:
     for number, (org, _) in enumerate(3 * tenants):
         with db.transaction(isolation=isolation) as transaction:
-            db.sql("INSERT INTO task (org, id) VALUES (?, ?)", [org, number])
+            outside(db.sql, "INSERT INTO task (org, id) VALUES (?, ?)", [org, number])
             assert transaction.sql("SELECT id FROM task WHERE org = ? AND id = ?", [org, number]).fetchall() == []
     db.sql("DELETE FROM task")
 

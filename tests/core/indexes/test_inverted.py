@@ -14,6 +14,7 @@ import phantomdb
 from phantomdb.errors import InvalidDefinition, RetryableConflict
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.conftest import Opener
+from tests.support.blocks import outside
 from tests.support.indexes import by_index, column, plan_of
 
 DOCUMENTS = [
@@ -116,14 +117,16 @@ def test_own_writes_the_past_and_serializable_reads(filled: phantomdb.Database) 
     query, before = "SELECT id FROM t{} WHERE words @> '{{w1,all}}' ORDER BY id", filled.timestamp
     with filled.transaction() as transaction:
         assert transaction.sql(query.format("")).fetchall() == [(1,)]
-        filled.sql("INSERT INTO t (id, words) VALUES (50, '{other}')")  # it does not match, so it is no conflict
+        outside(
+            filled.sql, "INSERT INTO t (id, words) VALUES (50, '{other}')"
+        )  # it does not match, so it is no conflict
         transaction.sql("UPDATE t SET words = '{all,w1}' WHERE id = 2")
         assert transaction.sql(query.format("")).fetchall() == [(1,), (2,)]
     assert by_index(filled, "i", query.format(f" AS OF SYSTEM TIME {before}")) == [1]
     for number in (-1, 60):
         with pytest.raises(RetryableConflict), filled.transaction() as transaction:
             transaction.sql(query.format("")).fetchall()
-            filled.sql("INSERT INTO t (id, words) VALUES (?, '{w1,all}')", [number])
+            outside(filled.sql, "INSERT INTO t (id, words) VALUES (?, '{w1,all}')", [number])
             transaction.sql("DELETE FROM plain WHERE id = 1")
 
 

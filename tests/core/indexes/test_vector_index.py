@@ -19,6 +19,7 @@ from phantomdb.core.tables import work
 from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.errors import InvalidVector, QueryError, RetryableConflict
 from phantomdb.testing.local_groups import LocalGroups
+from tests.support.blocks import outside
 from tests.support.vectors import OPERATORS, clustered, create, distances, insert, is_ranked, recall, sets_of
 
 NEAREST = "SELECT id FROM item ORDER BY v <-> ? LIMIT 10"
@@ -397,7 +398,7 @@ def test_random_histories_equal_a_sort(seed: int, cache_bytes: int) -> None:
             sorts(db, query)
         db.sql(choose.choice(["COMMIT", "COMMIT", "ROLLBACK"]))
         with db.transaction() as transaction:
-            past.append((transaction.snapshot_timestamp, query, sorts(db, query)))
+            past.append((transaction.snapshot_timestamp, query, outside(sorts, db, query)))
         moment, query, expected = choose.choice(past)
         assert sorts(db, query, f"item AS OF SYSTEM TIME {moment}") == expected
         if step % 10 == 9:  # a power cut

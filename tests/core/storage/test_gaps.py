@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 import phantomdb
 from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
+from tests.support.blocks import outside
 
 COUNT = 1000  # several times what a reader passes before it asks for a gap
 
@@ -55,9 +56,9 @@ def test_an_old_snapshot_sees_what_was_there() -> None:
         db.kv.write([(key(number), b"") for number in range(COUNT)])
         with db.kv.snapshot() as old, db.transaction() as txn:
             assert txn.kv.get(key(0)) == b""
-            db.kv.write([(key(number), None) for number in range(COUNT)])
+            outside(db.kv.write, [(key(number), None) for number in range(COUNT)])
             for _ in range(3):
-                assert list(db.kv.scan()) == []
+                assert list(outside(db.kv.scan)) == []
             assert len(list(old.scan())) == len(list(txn.kv.scan())) == COUNT
 
 
@@ -69,7 +70,7 @@ def test_scans_follow_a_transactions_own_deletes_puts_and_rollback() -> None:
             for number in range(COUNT):
                 assert next(iter(txn.kv.scan(limit=1)))[0] == key(number)
                 txn.kv.delete(key(number))
-            assert list(txn.kv.scan()) == [] and len(list(db.kv.scan())) == COUNT
+            assert list(txn.kv.scan()) == [] and len(list(outside(db.kv.scan))) == COUNT
             txn.kv.put(key(300), b"own")
             assert list(txn.kv.scan()) == [(key(300), b"own")]
             txn.core.rollback_to(mark)

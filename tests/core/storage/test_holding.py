@@ -15,6 +15,7 @@ import phantomdb
 from phantomdb.client import turns
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage import transactions
+from tests.support.blocks import outside
 from tests.support.server.served import shared_database
 
 pytestmark = pytest.mark.slow
@@ -100,7 +101,7 @@ def test_run_past_its_hold_limit_does_not_block_writers(db: Any, monkeypatch: py
         tries.append(1)
         txn.sql("SELECT n FROM item WHERE id = 1").fetchall()
         if len(tries) < 4:
-            db.sql("UPDATE item SET n = n + 10 WHERE id = 1")
+            outside(db.sql, "UPDATE item SET n = n + 10 WHERE id = 1")
         txn.sql("UPDATE item SET n = n + 1 WHERE id = 2")
 
     db.run(work)
@@ -236,7 +237,7 @@ def test_a_scan_goes_on_after_the_reads_of_its_transaction_were_locked(reverse: 
             rows = txn.kv.scan(reverse=reverse)
             next(rows)
             assert txn.core.validate_and_lock() == 0
-            db.kv.put(b"ab" if reverse else b"bc", b"")  # ahead of the scan, which does not see it
+            outside(db.kv.put, b"ab" if reverse else b"bc", b"")  # ahead of the scan, which does not see it
             assert len(list(rows)) == 2
             assert txn.core.validate_and_lock() == -1
             txn.rollback()

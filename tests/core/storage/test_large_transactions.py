@@ -14,6 +14,7 @@ from phantomdb.core._ext.storage.transactions.runs import set_file_keys
 from phantomdb.core.database import Database
 from phantomdb.core.errors import RetryableConflict, StorageError
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from tests.support.blocks import outside
 
 pytestmark = pytest.mark.variants("workers")
 
@@ -60,7 +61,7 @@ def test_a_large_transaction_appears_at_once(partitions: int) -> None:
         with db.transaction() as txn:
             fill(txn, range(COUNT))
             assert runs(disk) or partitions > 1  # of which each has memory
-            assert dict(db.kv.scan()) == {key(5): b"old", key(COUNT + 5): b"old"}
+            assert dict(outside(db.kv.scan)) == {key(5): b"old", key(COUNT + 5): b"old"}
             assert txn.kv.get(key(17)) == b"new" and txn.kv.get(key(COUNT)) is None
             txn.kv.put(key(1), b"twice")
             txn.kv.put(b"large", b"L" * 5000)
@@ -148,7 +149,7 @@ def test_large_statements_work_at_read_committed() -> None:
         db.sql("INSERT INTO visit SELECT n, 1 FROM generate_series(1, 5000) AS s (n)")
         with db.transaction(isolation="read committed") as txn:
             txn.sql("UPDATE visit SET page = 2 WHERE id <= 4000")
-            db.sql("INSERT INTO visit VALUES (9000, 7)")  # behind all that it has changed
+            outside(db.sql, "INSERT INTO visit VALUES (9000, 7)")  # behind all that it has changed
             txn.sql("UPDATE visit SET page = page + 1")
             pages = "SELECT page, count(*) FROM visit GROUP BY page ORDER BY page"
             assert txn.sql(pages).fetchall() == [(2, 1000), (3, 4000), (8, 1)]

@@ -9,6 +9,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import InvalidArgument, RetryableConflict
+from tests.support.blocks import outside
 
 Opener = Callable[..., phantomdb.Database]
 
@@ -20,7 +21,7 @@ def test_run_retries_and_returns(db: phantomdb.Database) -> None:
         attempts.append(txn)
         txn.kv.put(b"a", (txn.kv.get(b"a") or b"") + b"x")
         if len(attempts) < 4:
-            db.kv.put(b"a", b"%d" % len(attempts))  # somebody else is in the way
+            outside(db.kv.put, b"a", b"%d" % len(attempts))  # somebody else is in the way
         return "done"
 
     assert db.run(function) == "done"

@@ -14,6 +14,7 @@ from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.core.errors import RetryableConflict, SnapshotTooOld
 from phantomdb.core.errors.statements import UndefinedColumn, UndefinedTable
 from phantomdb.core.filesystems import MemoryFileSystem
+from tests.support.blocks import outside
 from tests.support.storage import disks
 from tests.support.waiting import until
 
@@ -55,7 +56,7 @@ def test_an_old_transaction_sees_the_definitions_of_its_beginning(
         if when == "before":
             assert txn.sql("SELECT * FROM item ORDER BY id").fetchall() == wanted
         for change in changes:
-            items.sql(change)
+            outside(items.sql, change)
         items.compact()
         assert txn.sql("SELECT * FROM item ORDER BY id").fetchall() == wanted
         assert txn.sql("SELECT a FROM item WHERE id = 2").fetchall() == [(20,)]
@@ -94,7 +95,7 @@ def test_other_tables_may_be_written_after_a_change(items: phantomdb.Database) -
     items.sql("CREATE TABLE other (id int PRIMARY KEY)")
     with items.transaction() as txn:
         txn.sql("INSERT INTO other VALUES (1)")
-        items.sql("ALTER TABLE item ADD COLUMN b int")
+        outside(items.sql, "ALTER TABLE item ADD COLUMN b int")
     assert items.sql("SELECT * FROM other").fetchall() == [(1,)]
 
 

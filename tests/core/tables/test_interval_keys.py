@@ -15,6 +15,7 @@ from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.values import Interval, Kind
 from phantomdb.core.values.ordering import MICROSECONDS_PER_DAY, equal_intervals
+from tests.support.blocks import outside
 
 CODEC = KeyCodec([(int(Kind.INTERVAL), False, False)])
 INT32 = st.one_of(st.integers(-3, 3), st.integers(-1 << 31, (1 << 31) - 1))
@@ -118,4 +119,4 @@ def test_a_unique_index_over_equal_intervals_is_refused() -> None:
         db.sql("CREATE UNIQUE INDEX ON job (took)")
         with pytest.raises(phantomdb.PhantomError), db.transaction(isolation="snapshot") as one:
             one.sql("INSERT INTO job VALUES ('1 day')")
-            db.sql("INSERT INTO job VALUES ('24 hours')")
+            outside(db.sql, "INSERT INTO job VALUES ('24 hours')")

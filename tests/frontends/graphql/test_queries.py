@@ -12,6 +12,7 @@ from graphql import print_type
 
 import phantomdb
 from phantomdb.core.storage.timestamps import moment_of
+from tests.support.blocks import outside
 from tests.support.graphql import Example, codes_of, data_of, examples, graphql_database
 
 pytestmark = pytest.mark.variants("no-shortcuts", "sharded", "compacting", "lowest", "newest")
@@ -147,7 +148,7 @@ def test_a_request_in_a_transaction_sees_its_rows_and_tables(db: phantomdb.Datab
         txn.sql("CREATE TABLE plane (tail_number text PRIMARY KEY)")
         txn.sql("INSERT INTO plane VALUES ('N1')")
         assert data_of(txn, "{ plane { tailNumber } }") == {"plane": [{"tailNumber": "N1"}]}
-        assert codes_of(db, "{ plane { tailNumber } }") == ["GRAPHQL_VALIDATION_FAILED"]
+        assert outside(codes_of, db, "{ plane { tailNumber } }") == ["GRAPHQL_VALIDATION_FAILED"]
         txn.rollback()
 
 

@@ -22,6 +22,7 @@ import phantomdb
 from phantomdb.core._ext.storage import census
 from phantomdb.core.errors import DatabaseLocked, InvalidArgument, LimitExceeded, RetryableConflict, SnapshotTooOld
 from phantomdb.core.filesystems import MemoryFileSystem
+from tests.support.blocks import outside
 
 SMALL: dict[str, Any] = {
     "memtable_bytes": 256 << 10,
@@ -73,7 +74,7 @@ def transact(db: phantomdb.Database, choose: random.Random) -> None:
             list(txn.kv.scan(limit=20))
             next(txn.kv.scan(reverse=True), None)
             if choose.random() < 0.3:
-                db.kv.put(key_of(1), b"in the way")
+                outside(db.kv.put, key_of(1), b"in the way")
             if choose.random() < 0.2:
                 raise KeyError
     left_open = db.transaction(isolation="snapshot")

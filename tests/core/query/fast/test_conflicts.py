@@ -13,6 +13,7 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.blocks import outside
 from tests.support.query.fast import fill, opened, runs_of
 
 
@@ -158,7 +159,7 @@ def test_a_fast_read_sees_the_writes_of_its_transaction(db: phantomdb.Database, 
         for _ in range(2):
             transaction.sql("UPDATE line SET qty = ? WHERE id = ?", (77, 1))
             assert transaction.sql("SELECT qty FROM line WHERE id = ?", (1,)).fetchall() == [(77,)]
-            assert db.sql("SELECT qty FROM line WHERE id = ?", (1,)).fetchall() == [(10,)]
+            assert outside(db.sql, "SELECT qty FROM line WHERE id = ?", (1,)).fetchall() == [(10,)]
     assert True in runs
     assert db.sql("SELECT qty FROM line WHERE id = ?", (1,)).fetchall() == [(77,)]
 

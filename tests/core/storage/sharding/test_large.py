@@ -19,6 +19,7 @@ from phantomdb.core.storage.sharding.router import ROOT, WouldBlock
 from phantomdb.core.storage.sharding.rules import Rules
 from phantomdb.core.support import stopping
 from phantomdb.testing.local_groups import LocalGroups
+from tests.support.blocks import outside
 
 ROWS = 3000  # 3 MB, and a transaction keeps 2.5 MB in memory
 SUM = "SELECT count(*), sum(n), sum(length(note)) FROM t"
@@ -65,7 +66,7 @@ def test_a_conflict_in_the_last_piece_leaves_nothing(db: phantomdb.Database, gro
     fill(db, clause)
     with pytest.raises(RetryableConflict), db.transaction(isolation="snapshot") as txn:
         txn.sql(CHANGE)
-        db.sql(f"UPDATE t SET note = note WHERE id = {ROWS}")
+        outside(db.sql, f"UPDATE t SET note = note WHERE id = {ROWS}")
     assert db.sql(SUM).fetchall() == BEFORE
     assert not any(one.prepared or list(one.rows(b"p")) for one in groups.participants.values())
 

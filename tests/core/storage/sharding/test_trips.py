@@ -15,6 +15,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding import fetching
 from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.testing.local_groups import LocalGroups
+from tests.support.blocks import outside
 from tests.support.tables.placement import requests_of
 
 Both = tuple[phantomdb.Database, phantomdb.Database, LocalGroups]
@@ -140,8 +141,8 @@ def test_a_subquery_that_has_run_ahead_is_validated(both: Both, nested: str) -> 
     with pytest.raises(RetryableConflict), spread.transaction() as transaction:
         transaction.sql(f"SELECT (SELECT {nested} FROM customer c WHERE id = w.id) FROM wanted w WHERE id < 400")
         transaction.kv.put(b"seen", b"")
-        spread.sql("UPDATE customer SET town = town + 1 WHERE id = 211")
-        spread.sql("UPDATE customer SET town = town - 1 WHERE id = 211")
+        outside(spread.sql, "UPDATE customer SET town = town + 1 WHERE id = 211")
+        outside(spread.sql, "UPDATE customer SET town = town - 1 WHERE id = 211")
 
 
 def test_bulk_writes_still_find_their_violations(both: Both) -> None:
@@ -223,4 +224,4 @@ def test_a_key_that_was_free_without_a_trip_is_validated(db: phantomdb.Database,
     db.sql(LOGGED)
     with pytest.raises(RetryableConflict), db.transaction(isolation=isolation) as transaction:
         transaction.sql(ITEMS.format("i"))
-        db.sql("INSERT INTO log VALUES (900, -1)")
+        outside(db.sql, "INSERT INTO log VALUES (900, -1)")

@@ -23,6 +23,7 @@ from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.work import reading
 from phantomdb.frontends.sql.routines import replacing
+from tests.support.blocks import outside
 from tests.support.spies import calls_of
 
 ON_EMPTY_TABLES = [
@@ -68,7 +69,7 @@ def test_a_definition_that_has_seen_an_empty_table_does_not_commit_after_rows_ha
     db.sql(TABLES)
     with pytest.raises(RetryableConflict), db.transaction(isolation=isolation) as transaction:
         transaction.sql("SELECT * FROM parent")
-        db.sql("INSERT INTO t VALUES (1, NULL), (1, NULL)")
+        outside(db.sql, "INSERT INTO t VALUES (1, NULL), (1, NULL)")
         transaction.sql(statement)
 
 

@@ -10,6 +10,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors import statements as e
+from tests.support.blocks import outside
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import Isolation
@@ -38,7 +39,7 @@ def test_a_write_since_the_snapshot_stops_the_constraint_that_it_breaks(
     db.sql(TABLES)
     with pytest.raises((e.IntegrityViolation, RetryableConflict)), db.transaction(isolation=isolation) as transaction:
         transaction.sql("SELECT * FROM t WHERE id = 0")
-        (transaction if is_own else db).sql(write)
+        outside((transaction if is_own else db).sql, write)
         transaction.sql(f"ALTER TABLE t {action}")
 
 
@@ -58,7 +59,7 @@ def test_a_rewrite_misses_no_row_that_has_come_since_the_snapshot(
     db.sql(TABLES)
     with suppress(RetryableConflict), db.transaction(isolation=isolation) as transaction:
         transaction.sql("SELECT * FROM parent")
-        db.sql("INSERT INTO t VALUES (3, 3, 3, 'ok')")
+        outside(db.sql, "INSERT INTO t VALUES (3, 3, 3, 'ok')")
         transaction.sql(statement)
     assert db.sql("SELECT a::int FROM t WHERE m = enum_last(m) ORDER BY 1").fetchall() == [(1,), (3,)]
     db.verify()

@@ -11,6 +11,7 @@ import phantomdb
 from phantomdb.core.errors.statements import FeatureNotSupported, StatementCancelled
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.blocks import outside
 
 SETUP = """
 CREATE TABLE job (id integer PRIMARY KEY, queue text, is_done boolean DEFAULT false);
@@ -115,7 +116,7 @@ def test_a_dropped_attempt_gives_back_its_rows_and_advisory_locks(db: phantomdb.
     take = "SELECT id, pg_try_advisory_lock(id), meanwhile() FROM job WHERE NOT is_done ORDER BY id LIMIT 1"
     with db.transaction(isolation=level) as txn:
         assert txn.sql(f"{take} FOR UPDATE SKIP LOCKED").fetchall() == [(2, True, True)]
-        assert locked(db) == {2}
+        assert outside(locked, db) == {2}
         assert txn.sql("SELECT pg_advisory_unlock(1), pg_advisory_unlock(2)").fetchall() == [(False, True)]
 
 

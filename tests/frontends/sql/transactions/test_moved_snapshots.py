@@ -15,6 +15,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.storage.locks.holder import LockHolder
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.blocks import outside
 
 LEVELS = ["repeatable read", "serializable"]
 TAKE = "SELECT * FROM job WHERE id = 1 AND state = 'open' FOR UPDATE"
@@ -87,7 +88,7 @@ def test_an_unrelated_definition_before_a_lock_is_no_conflict(db: phantomdb.Data
 def test_a_programs_transaction_locks_after_a_definition(db: phantomdb.Database, text: str) -> None:
     with db.transaction() as transaction:
         transaction.sql("SELECT 1")
-        db.sql(UNRELATED)
+        outside(db.sql, UNRELATED)
         transaction.sql(text)
         transaction.sql("UPDATE job SET state = 'done' WHERE id = 1")
     assert db.sql("SELECT count(*) FROM other").fetchall() == [(0,)]
@@ -167,7 +168,7 @@ def test_a_programs_savepoint_keeps_the_definitions_of_others(db: phantomdb.Data
     with db.transaction() as transaction:
         transaction.sql("SELECT 1")
         with suppress(ZeroDivisionError), transaction.savepoint():
-            db.sql(UNRELATED)
+            outside(db.sql, UNRELATED)
             transaction.sql(text)
             raise ZeroDivisionError
     assert db.sql("SELECT to_regclass('other') IS NULL, to_regclass('own') IS NULL").fetchall() == [(False, True)]
@@ -193,6 +194,6 @@ def test_an_exception_handler_keeps_the_definitions_of_others(
 def test_a_lock_on_a_key_does_not_hide_a_new_constraint(db: phantomdb.Database) -> None:
     with pytest.raises(e.CheckViolation), db.transaction() as transaction:
         transaction.sql("SELECT 1")
-        db.sql("ALTER TABLE job ADD CHECK (id < 3)")
+        outside(db.sql, "ALTER TABLE job ADD CHECK (id < 3)")
         transaction.kv.get_for_update(b"key")
         transaction.sql("INSERT INTO job VALUES (3, 'open')")
