@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from functools import partial
@@ -12,7 +13,7 @@ from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
 from phantomdb.core.consumers.tables import NamedTables
 from phantomdb.core.errors import ConsumerLost, DiskFull, FeedLost, ReadOnlyDatabase, SnapshotTooOld
 from phantomdb.core.errors.statements import ReadOnlyTransaction
-from phantomdb.core.storage.timestamps import LOGICAL_BITS, clock_ts
+from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.tables.changes import RowBatch, RowChange, converted
 from phantomdb.core.tables.subscription import Subscription
 
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
 
 R = TypeVar("R")
 EMPTY_BATCH_MS = 10_000  # of commits that do not concern a consumer, after which it gets a batch to acknowledge
+DISK_LOOK_S = 1.0  # between two looks whether the disk is full
 CANNOT_WRITE = DiskFull, ReadOnlyDatabase, ReadOnlyTransaction
 PORTION_BYTES = 32 << 20  # of missed commits that are read at a time; each portion costs a pass over the newer files
 
@@ -40,7 +42,7 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
     ) -> None:
         self._hub = hub = session.engine.live
         super().__init__(hub.catch_up, timeout_s)
-        self._name, self._source = name, source
+        self._name, self._source, self._full_disk_due_s = name, source, 0.0
         self._session = session.another()  # outside the caller's transaction
         try:
             self._open(None if tables is None else list(tables), since)
@@ -124,12 +126,15 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
         return ConsumerBatch(batch.timestamp, changes, self._name, self._session.name, self._source)
 
     def _should_move_to(self, reached_ts: int) -> bool:
-        """Whether a batch without changes is due. On a full disk the clock decides: no later commit will come until the
-        consumer has passed the one that removes data."""
-        due_ts = self._delivered_ts + (EMPTY_BATCH_MS << LOGICAL_BITS)
-        if reached_ts >= due_ts:
+        """Whether a batch without changes is due. On a full disk no later commit comes until the consumer has passed
+        the one that removes data, so it gets such a batch at once, and further ones by the clock."""
+        if reached_ts - self._delivered_ts >= EMPTY_BATCH_MS << LOGICAL_BITS:
             return True
-        return reached_ts > self._delivered_ts and clock_ts() >= due_ts and self._hub.tables.store.is_disk_full
+        if reached_ts <= self._delivered_ts or time.monotonic() < self._full_disk_due_s:
+            return False
+        is_full = self._hub.tables.store.is_disk_full  # an attached process has to ask its owner
+        self._full_disk_due_s = time.monotonic() + (EMPTY_BATCH_MS / 1000 if is_full else DISK_LOOK_S)
+        return is_full
 
     def _next_commit(self, reached_ts: int) -> RowBatch | None:
         while True:

@@ -39,7 +39,6 @@ from .row_expressions cimport RowExpression
 from .row_format cimport RowValues, differ, row_values_free, row_values_init
 from .row_reader cimport ROWS_PREFIX, items_of, read_own
 from .spilling.spool cimport new_spool
-from .write_order cimport mark_delete, mark_write
 from .write_rules cimport ColumnRule, IndexRule, Operation, ReferenceRule, RowRules
 from .writes cimport add, is_taken
 
@@ -581,9 +580,7 @@ cdef class RowWriter:
             self.set_key(work, row_key)
         if moves and not is_removed:
             key = self.format.prefix + row_key
-            if self.rules.is_followed is not None:
-                mark_write(self.core, self.rules, key, len(key))
-            drop_row(self.core, key, len(key), work.stored, work.stored_size, &work.record)
+            drop_row(self.core, self.rules, key, len(key), work.stored, work.stored_size, &work.record)
         if moves:
             is_blocked = self.holder(None, work.key.data, work.key.size) is not None
         if is_blocked:
@@ -677,9 +674,7 @@ cdef class RowWriter:
                 is_unique = entry_at(&work.entries, i, &key, &size)
                 self.remove_entry(index, key, size, is_unique, row_key)
         self.set_key(work, row_key)
-        if self.rules.is_followed is not None:
-            mark_delete(self.core, self.rules, work.key.data, work.key.size, work.stored, work.stored_size)
-        drop_row(self.core, work.key.data, work.key.size, work.stored, work.stored_size, NULL)
+        drop_row(self.core, self.rules, work.key.data, work.key.size, work.stored, work.stored_size, NULL)
         for reference in operation.children:
             self.depart(reference, &work.before, NULL)
         return self.note_change(operation, NULL, &work.before, work)

@@ -226,10 +226,10 @@ def test_on_a_full_disk_a_consumer_moves_past_the_last_commit(
 ) -> None:
     with db.changes(["item"], consumer="mailer") as batches:
         db.sql("DROP TABLE other")
-        monkeypatch.setattr(stream, "clock_ts", lambda: 1 << 62)
-        assert batches.next(0) is None
         monkeypatch.setattr(type(db.store), "is_disk_full", True)
-        assert batches.next(0).timestamp == db.timestamp
+        assert (batch := batches.next(0)).timestamp == db.timestamp
+        batch.ack()
+        assert batches.next(0) is None  # an acknowledgement is a commit, too, but must not call for the next
 
 
 def test_a_table_that_takes_a_name_comes_with_its_large_values(db: phantomdb.Database) -> None:

@@ -27,7 +27,7 @@ def test_a_restore_that_ends_before_its_last_commit_shows_nothing_and_is_repeate
     db: phantomdb.Database, backup: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr(restoring, "_end", lambda *_: 1 / 0)
+        patch.setattr(restoring, "_write_catalog", lambda *_: 1 / 0)
         with pytest.raises(ZeroDivisionError):
             restoring.Restoring().restore(db, backup)
     assert not db.list_collection_names() and not [*db.kv.scan()]

@@ -16,5 +16,5 @@ cdef int read_tagged(TransactionCore core, RowRules rules, bytes row_key, const 
 cdef int put_row(TransactionCore core, RowRules rules, const char *key, size_t key_size, const char *record,
                  size_t record_size, const char *stored, size_t stored_size) except -1
 # Deletes a row. `moved`: NULL, or the record for its new key, which gets the values in place of its tags.
-cdef int drop_row(TransactionCore core, const char *key, size_t key_size, const char *stored, size_t stored_size,
-                  Buffer *moved) except -1
+cdef int drop_row(TransactionCore core, RowRules rules, const char *key, size_t key_size, const char *stored,
+                  size_t stored_size, Buffer *moved) except -1

@@ -15,7 +15,7 @@ from ...values.record cimport FIELD_VALUE, Record, ValueBytes, record_get, recor
 from ...values.scalars cimport Buffer, buffer_append, buffer_reserve
 from ..row_format cimport RowFormat, RowValues
 from ..row_reader cimport ROWS_PREFIX
-from ..write_order cimport mark_write
+from ..write_order cimport mark_delete, mark_write
 from ..write_rules cimport RowRules
 from ..writes cimport add
 from .reading cimport (TAG_BYTES, UNREAD, LargeValues, UnreadValue, has_tag, tag_field, tag_of, tags_size, value_key,
@@ -115,9 +115,14 @@ cdef bytes write_values(TransactionCore core, RowRules rules, bytes key, const c
     return row
 
 
-cdef int drop_row(TransactionCore core, const char *key, size_t key_size, const char *stored, size_t stored_size,
-                  Buffer *moved) except -1:
+cdef int drop_row(TransactionCore core, RowRules rules, const char *key, size_t key_size, const char *stored,
+                  size_t stored_size, Buffer *moved) except -1:
     cdef bytes record
+    if rules.is_followed is not None:
+        if moved == NULL:
+            mark_delete(core, rules, key, key_size, stored, stored_size)
+        else:
+            mark_write(core, rules, key, key_size)
     if has_tag(stored, stored_size):
         if moved != NULL:
             record = LargeValues(core).record(key[PREFIX_BYTES:key_size], moved.data[:moved.size])
