@@ -9,6 +9,7 @@ the cost. Which constants become variables, and of which types, is decided once 
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import accumulate
 from typing import Any, NamedTuple
@@ -280,7 +281,12 @@ def _string(text: str) -> str:
 
 
 def _number(text: str) -> int | float:
-    return int(text) if text.lstrip("-").isdecimal() else float(text)
+    """Raises ValueError for one that is too large; validation then reports it."""
+    if text.lstrip("-").isdecimal():
+        return int(text)
+    if math.isinf(number := float(text)):
+        raise ValueError(text)
+    return number
 
 
 # How numbers of each scalar are read. BigInt and Decimal keep their digits.

@@ -65,6 +65,7 @@ from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD, WHOLE_RO
 from phantomdb.frontends.graphql.planning.slots import with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.enums import lenient
+from phantomdb.frontends.graphql.schema.floats import FiniteFloatsRule
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
@@ -73,7 +74,7 @@ if TYPE_CHECKING:
 
 CACHED_STRUCTURES = 100  # of one operation
 NODE_BYTES, FIELD_BYTES = 600, 4000  # about what a node of a syntax tree takes, and a compiled field
-_RULES = tuple(map(lenient, RULES))
+_RULES = (*map(lenient, RULES), FiniteFloatsRule)
 
 
 class CompiledOperation:
@@ -243,7 +244,11 @@ def read_operations(schema: Schema, text: str) -> dict[str, Operation]:
 
 def operations_of(schema: Schema, document: DocumentNode) -> dict[str, Operation]:
     """Validates a parsed document, and returns its operations as read_operations() does. May raise RequestError."""
-    errors = validate(schema.graphql, document, _RULES)
+    errors = validate(schema.graphql, document, _RULES) or [
+        GraphQLError(f"The {node.operation.value} operation is not supported by the schema.", node)
+        for node in document.definitions  # graphql-core has this rule only from 3.3 on
+        if isinstance(node, OperationDefinitionNode) and schema.graphql.get_root_type(node.operation) is None
+    ]
     if errors:
         raise RequestError(errors if schema.limits.introspection else without_suggestions(errors), VALIDATION_FAILED)
     schema.cached_bytes += NODE_BYTES * len(_nodes(document))

@@ -409,3 +409,15 @@ def test_a_table_that_refers_to_itself_is_read_and_written() -> None:
             "updatePerson": [{"id": number, "boss": {"id": 1}} for number in (1, 2, 3)],
             "updatePersonById": {"boss": None, "person": [{"id": 4}, {"id": 30}]},
         }
+
+
+@pytest.mark.parametrize(
+    "value", ["x: 1e400", f"x: -1{'0' * 400}", "extra: 1e400", "extra: {a: [1e400]}"], ids=lambda value: value[:20]
+)
+def test_a_number_that_no_float_holds_is_refused(value: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE t (x double precision, extra jsonb, exact numeric)")
+        for _ in range(3):  # later, the constants are variables
+            result = db.graphql(f"mutation {{ insertTMany(rows: {{{value}}}) {{ count }} }}")
+            assert result.errors[0]["extensions"]["code"] == "GRAPHQL_VALIDATION_FAILED"
+            assert db.graphql("mutation { insertTMany(rows: {x: 1e308, exact: 1e400}) { count } }").errors is None
