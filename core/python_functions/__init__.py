@@ -2,6 +2,7 @@
 docs/guides/python-in-sql.md is the manual.
 
 annotations.py     the types of a function, from its annotations
+validation.py      pydantic, for annotations that say more than a type; validated.py wraps a function for SQL in it
 versions.py        a digest of a function's code, for indexes
 registered.py      the functions of one database; they live in memory, and the catalog knows nothing of them
 registration.py    changes them while sessions run

@@ -7,12 +7,15 @@ def pages(url: str) -> Iterator[Page]                                 (text) -> 
 from __future__ import annotations
 
 import collections.abc
+import dataclasses
 import datetime
 import inspect
 import types
 import typing
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from decimal import Decimal
+from enum import Enum
 from typing import Annotated, Any, Literal, NamedTuple
 from uuid import UUID
 
@@ -68,6 +71,7 @@ _BY_ARROW_CLASS = {
     "TimestampArray": v.TIMESTAMP,
 }
 _ITERATORS = (collections.abc.Iterator, collections.abc.Iterable, collections.abc.Generator)
+_VALIDATING = ("pydantic", "annotated_types", "msgspec")  # the packages of constraints
 
 
 class Hint(NamedTuple):
@@ -87,6 +91,8 @@ class Parameter(NamedTuple):
     name: str
     hint: Hint
     default: object = MISSING
+    annotation: object = MISSING
+    has_field: bool = False  # the default in Python's signature is pydantic's Field(), not `default`
 
     @property
     def is_required(self) -> bool:
@@ -98,6 +104,15 @@ class Parameters(NamedTuple):
 
     named: tuple[Parameter, ...]
     rest: Hint | None = None
+    rest_annotation: object = MISSING
+
+    @property
+    def annotations(self) -> list[object]:
+        return [*(parameter.annotation for parameter in self.named), self.rest_annotation]
+
+    @property
+    def has_field(self) -> bool:
+        return any(parameter.has_field for parameter in self.named)
 
     def accept(self, count: int) -> bool:
         required = sum(parameter.is_required for parameter in self.named)
@@ -112,6 +127,48 @@ class Parameters(NamedTuple):
 def type_named(name: str) -> Type | None:
     """The type that a text in an annotation stands for, if any."""
     return _BY_NAME.get(name.lower())
+
+
+def arguments_in(annotation: object) -> Iterator[object]:
+    """Yields an annotation, and all that stands in its brackets."""
+    yield annotation
+    inner = [annotation.__supertype__] if isinstance(annotation, typing.NewType) else typing.get_args(annotation)
+    for argument in inner:
+        yield from arguments_in(argument)
+
+
+def parts_of(annotation: object) -> list[object]:
+    """arguments_in() an annotation, and in the fields of its classes, with the defaults of those of dataclasses."""
+    parts, seen = list(arguments_in(annotation)), set[object]()
+    for part in parts:
+        if is_record(part) and part not in seen:
+            seen.add(part)
+            parts += [field.default for field in getattr(part, "__dataclass_fields__", {}).values()]
+            with suppress(InvalidArgument):  # whoever needs these fields reports it
+                parts += [inner for field in _fields_of(part).values() for inner in arguments_in(field)]
+    return parts
+
+
+def is_record(annotation: object) -> bool:
+    """Whether it is a dataclass, model, TypedDict or named tuple."""
+    marks = "__dataclass_fields__", "model_fields", "__required_keys__", "_fields"
+    return isinstance(annotation, type) and annotation not in _BY_CLASS and any(hasattr(annotation, m) for m in marks)
+
+
+def says_more(annotation: object, *, is_row: bool = False) -> bool:
+    """Whether a value of the right type of SQL may still not fit, or needs a conversion. `is_row`: the annotation is
+    that of a table function's rows, whose fields are columns."""
+    return any(
+        typing.get_origin(part) is Literal
+        or is_constraint(part)
+        or (isinstance(part, type) and issubclass(part, Enum))
+        or (isinstance(part, type) and dataclasses.is_dataclass(part) and not (is_row and part is annotation))
+        for part in parts_of(annotation)
+    )
+
+
+def is_constraint(part: object) -> bool:
+    return type(part).__module__.startswith(_VALIDATING) or hasattr(part, "__get_pydantic_core_schema__")
 
 
 def hint_of(annotation: object) -> Hint:
@@ -129,7 +186,9 @@ def hint_of(annotation: object) -> Hint:
         hint = others.pop() if len(others) == 1 else Hint(v.ANY)
         return hint._replace(takes_null=types.NoneType in arguments)
     if origin is Literal:
-        return hint_of(type(arguments[0]))
+        return _hint_of_values(arguments)
+    if isinstance(annotation, type) and issubclass(annotation, Enum):
+        return _hint_of_values([member.value for member in annotation])
     if origin in (list, collections.abc.Sequence) and arguments:
         element = hint_of(arguments[0])
         is_document = element.type in (v.JSON, v.ANY) or element.type.element is not None
@@ -140,14 +199,24 @@ def hint_of(annotation: object) -> Hint:
         return Hint(_BY_ARROW_CLASS.get(annotation.__name__, v.ANY), takes_null=True, is_batch=True)
     if annotation is None or annotation is types.NoneType:
         return Hint(v.ANY, takes_null=True)
-    if typing.is_typeddict(annotation):
+    if is_record(annotation) and not hasattr(annotation, "_fields"):
         return Hint(v.JSON)
+    if is_constraint(annotation):
+        from phantomdb.core.python_functions.validation import plain_annotation
+
+        if (plain := plain_annotation(annotation)) is not None:
+            return hint_of(plain)
     if (type_ := next((_BY_CLASS[class_] for class_ in _BY_CLASS if class_ is (origin or annotation)), None)) is None:
         raise InvalidArgument(
             f"SQL has no type for {annotation!r}; use bool, int, float, Decimal, str, bytes, date, time, datetime, "
-            "timedelta, UUID, dict, or a list of one of these"
+            "timedelta, UUID, dict, an Enum, a model, a dataclass, or a list of one of these"
         )
     return Hint(type_, takes_null=type_ == v.ANY, is_timedelta=annotation is datetime.timedelta)
+
+
+def _hint_of_values(values: Sequence[object]) -> Hint:
+    hints = {hint_of(type(value)) for value in values if value is not None}
+    return (hints.pop() if len(hints) == 1 else Hint(v.ANY))._replace(takes_null=None in values)
 
 
 def _signature(function: Callable[..., object]) -> inspect.Signature | None:
@@ -170,21 +239,25 @@ def parameters_of(
     if isinstance(given, str | type):
         raise InvalidArgument(f"parameters is a list of types: [{given!r}]")
     if given is not None:
-        return Parameters(tuple([Parameter("", hint_of(annotation)) for annotation in given]))
+        return Parameters(tuple([Parameter("", hint_of(annotation), MISSING, annotation) for annotation in given]))
     signature = _signature(function)
     if signature is None:
         return Parameters((), hint_of(Any))
-    named, rest = [], None
+    named, rest, rest_annotation = [], None, MISSING
     for parameter in list(signature.parameters.values())[is_method:]:
         if parameter.kind is parameter.VAR_POSITIONAL:
-            rest = hint_of(parameter.annotation)
+            rest, rest_annotation = hint_of(parameter.annotation), parameter.annotation
         elif parameter.kind in (parameter.POSITIONAL_ONLY, parameter.POSITIONAL_OR_KEYWORD):
             hint = hint_of(parameter.annotation)
-            takes_null = hint.takes_null or parameter.default is None
-            named.append(Parameter(parameter.name, hint._replace(takes_null=takes_null), parameter.default))
+            hint = hint._replace(takes_null=hint.takes_null or parameter.default is None)
+            named.append(Parameter(parameter.name, hint, parameter.default, parameter.annotation))
+            if type(parameter.default).__name__ == "FieldInfo":
+                from phantomdb.core.python_functions.validated import with_field
+
+                named[-1] = with_field(named[-1])
         elif parameter.kind is parameter.KEYWORD_ONLY and parameter.default is MISSING:
             raise InvalidArgument(f"SQL cannot pass the keyword-only parameter {parameter.name}; give it a default")
-    return Parameters(tuple(named), rest)
+    return Parameters(tuple(named), rest, rest_annotation)
 
 
 def returned_by(function: Callable[..., object]) -> object:
@@ -200,12 +273,22 @@ def columns_of(annotation: object, name: str) -> dict[str, Type] | None:
         return {column: hint_of(item).type for column, item in annotation.items()}
     if (typing.get_origin(annotation) or annotation) not in _ITERATORS:
         return None
-    row = next(iter(typing.get_args(annotation)), MISSING)
+    row = row_of(annotation)
     if typing.get_origin(row) is tuple:
         return {f"column{number}": hint_of(item).type for number, item in enumerate(typing.get_args(row), 1)}
     if fields := _fields_of(row):
         return {column: hint_of(item).type for column, item in fields.items()}
     return {name: hint_of(row).type}
+
+
+def row_of(annotation: object) -> object:
+    """The annotation of a row, from that of a table function's result."""
+    if isinstance(annotation, Mapping):
+        columns = {name: Any if isinstance(item, str) else item for name, item in annotation.items()}
+        return tuple[tuple(columns.values())] if len(columns) > 1 else next(iter(columns.values()), Any)  # type: ignore[misc]
+    if (typing.get_origin(annotation) or annotation) not in _ITERATORS:
+        return annotation
+    return next(iter(typing.get_args(annotation)), MISSING)
 
 
 def _fields_of(row: object) -> dict[str, object]:
@@ -214,6 +297,8 @@ def _fields_of(row: object) -> dict[str, object]:
         return {}
     if (model_fields := getattr(row, "model_fields", None)) is not None:  # pydantic
         return {name: field.annotation for name, field in model_fields.items()}
+    if is_constraint(row):
+        return {}
     try:
         hints = typing.get_type_hints(row, include_extras=True)
     except NameError as error:

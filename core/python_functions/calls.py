@@ -7,7 +7,6 @@ has changed raises an error, and never gives other values in silence.
 
 from __future__ import annotations
 
-import datetime
 from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -27,7 +26,7 @@ from phantomdb.core.python_functions import results
 from phantomdb.core.python_functions.annotations import Hint
 from phantomdb.core.python_functions.declarations import Declaration, declaration_named
 from phantomdb.core.python_functions.registered import PythonFunction
-from phantomdb.core.values import ANY, JSON_NULL, TIMESTAMP, TIMESTAMPTZ, Interval, Kind, Type
+from phantomdb.core.values import ANY, JSON_NULL, TIMESTAMP, TIMESTAMPTZ, Kind, Type
 from phantomdb.core.values.coercion import same_shape
 from phantomdb.core.values.outputs import python_converter
 
@@ -116,9 +115,13 @@ def registered(declaration: Declaration, types: Sequence[Type], running: Stateme
 
 
 def _invoker(
-    function: PythonFunction, target: Callable[..., object], types: Sequence[Type], result: Type | None
+    function: PythonFunction,
+    target: Callable[..., object],
+    types: Sequence[Type],
+    result: Type | None,
+    check: Callable[[object], object] | None = None,
 ) -> Invoker:
-    """An invoker for arguments that are values of SQL. Without `result`, what it returns is not checked."""
+    """An invoker for arguments that are values of SQL. Without `result`, only `check` sees what it returns."""
     name, hints = function.declaration.name, function.parameters.hints(len(types))
     return Invoker(
         context.current(),
@@ -126,7 +129,7 @@ def _invoker(
         [hint.takes_null for hint in hints],
         map(_argument_converter, hints, types),
         None if result is None else results.PLAIN_CLASSES.get(result),
-        None if result is None else results.converter(name, result),
+        check if result is None else results.converter(name, result),
         partial(results.translated, name),
     )
 
@@ -146,12 +149,8 @@ def _argument_converter(hint: Hint, type_: Type) -> Callable[[Any], object] | No
     if (convert := python_converter(type_)) is not None:
         return lambda value: None if value is None or (converted := convert(value)) is JSON_NULL else converted
     if hint.is_timedelta:
-        return _timedelta if type_.element is None else lambda items: [item and _timedelta(item) for item in items]
+        return results.as_timedeltas
     return results.unshared if type_.kind is Kind.ARRAY else None
-
-
-def _timedelta(value: Interval) -> datetime.timedelta:
-    return datetime.timedelta(days=30 * value.months + value.days, microseconds=value.microseconds)
 
 
 # -------------------------------------------------------------------- scalar functions
@@ -222,7 +221,8 @@ class _Group:
         self._types = types
         self._guarded = partial(_guarded, declaration.name)
         self._state = self._guarded(function.target)
-        self._step = _invoker(function, self._state.step, types, None)
+        self._require_finished = partial(results.require_finished, name=f"step() of {declaration.name}")
+        self._step = _invoker(function, self._state.step, types, None, self._require_finished)
         self._rows: list[tuple[object, ...]] = []  # of the next batch
         self.add: Callable[..., None] = self._gather if declaration.takes_batches else self._step
 
@@ -235,7 +235,7 @@ class _Group:
         from phantomdb.core.python_functions.batches import arrays_of_rows
 
         rows, self._rows = self._rows, []
-        self._guarded(self._state.step, *arrays_of_rows(rows, self._types))
+        self._require_finished(self._guarded(self._state.step, *arrays_of_rows(rows, self._types)))
 
     def result(self) -> object:
         if self._function.is_null_for_no_rows and not (self._step.count or self._function.declaration.takes_batches):

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property, partial
-from inspect import iscoroutinefunction
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar
 
 import msgspec
@@ -13,6 +12,8 @@ import msgspec
 from phantomdb.core.errors import InvalidArgument, TransactionClosed
 from phantomdb.core.errors.statements import ReadOnlyTransaction
 from phantomdb.core.methods import QueryMethods
+from phantomdb.core.python_functions.results import is_lazy, require_finished
+from phantomdb.core.query.result.objects import require_distinct
 from phantomdb.core.query.sessions.implicit import run_implicit
 from phantomdb.core.roles import CLAIMS
 
@@ -47,8 +48,11 @@ class Context(QueryMethods):
         return self._open().frontend(name)
 
     def row(self, text: str, parameters: Parameters = ()) -> Row | None:
-        """The first row of a statement, by the names of its columns; None if there is none."""
+        """The first row of a statement, by the names of its columns; None if there is none. Raises DuplicateColumn if
+        columns share a name."""
         result = self.sql(text, parameters)
+        if len(set(result.names)) < len(result.names):
+            require_distinct(result.names)
         first = result.fetchone()
         return None if first is None else dict(zip(result.names, first, strict=True))
 
@@ -69,22 +73,27 @@ class Context(QueryMethods):
 
     def after_commit(self, function: Callable[P, object], /, *arguments: P.args, **named: P.kwargs) -> None:
         """Calls a function once the transaction has committed, and never if it does not. An exception in it is logged.
-        Raises ReadOnlyTransaction outside a mutation, and InvalidArgument for an async function."""
+        Raises ReadOnlyTransaction outside a mutation, and InvalidArgument for an async function or a generator, also
+        under a decorator: whether that runs it would show only when the commit stands."""
         state = self._open().transaction_state
         untyped: object = function  # programs need not be typed
-        if not callable(untyped) or iscoroutinefunction(function):
+        if not callable(untyped) or is_lazy(function):
             raise InvalidArgument(
                 f"after_commit() takes a plain function and then its arguments, not {function!r}; for a coroutine, "
                 "pass a function that calls asyncio.run()"
             )
         if state.is_read_only:
             raise ReadOnlyTransaction("after_commit() is for mutations: this function only reads")
-        state.after_commit.append(partial(function, *arguments, **named))
+        state.after_commit.append(partial(_call_after_commit, partial(function, *arguments, **named)))
 
     def _open(self) -> Session:
         if not self._is_open:
             raise TransactionClosed("a context ends when its function returns; after that, use the database itself")
         return self.session
+
+
+def _call_after_commit(call: partial[object]) -> None:
+    require_finished(call(), getattr(call.func, "__name__", "the function"))
 
 
 def call_with_context(session: Session, function: Callable[[Context], T], *, may_write: bool) -> T:

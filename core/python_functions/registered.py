@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import typing
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
@@ -107,8 +108,10 @@ def described_function(
     batches: bool = False,
     roles: Iterable[AnyRole] = (),
     version: str | None = None,
+    validates_json: bool = False,
 ) -> PythonFunction:
-    """A scalar or table function, from the arguments of Database.create_function(). May raise InvalidArgument."""
+    """A scalar or table function, from the arguments of Database.create_function(). `validates_json`: also where no
+    annotation has asked for pydantic, as in `dict[str, int]`. May raise InvalidArgument or InvalidDefinition."""
     name = sql_name(name)
     _require_plain(function)
     if isinstance(function, type) and hasattr(function, "step"):
@@ -132,13 +135,35 @@ def described_function(
         raise InvalidArgument("a table function takes single values; it may yield Arrow batches")
     if batches:
         _require_arrow_type(results[name])
-    return PythonFunction(
-        Declaration(name, kind, Volatility(volatility), _spelled(results), batches),
-        function,
-        taken,
-        _role_names(roles),
-        (version_of(function) if version is None else f"version {version}") if is_immutable else "",
-    )
+    declaration = Declaration(name, kind, Volatility(volatility), _spelled(results), batches)
+
+    def needs_validation(annotation: object) -> bool:
+        return hints.says_more(annotation) or (validates_json and _is_typed_json(annotation))
+
+    result = returned if columns is None else hints.row_of(returned)
+    if not (needs_validation(result) if columns is None else hints.says_more(result, is_row=True)):
+        result = None
+    target, code = function, [function]
+    if batches:
+        _require_types_only(taken, returned, "a function over batches")
+    elif result is not None or taken.has_field or any(map(needs_validation, taken.annotations)):
+        from phantomdb.core.python_functions.validated import Validated
+
+        target = validated = Validated(function, declaration, taken, result, needs_validation)
+        code += [one for validator in validated.validators for one in validator.code]
+    digest = (version_of(*code) if version is None else f"version {version}") if is_immutable else ""
+    return PythonFunction(declaration, target, taken, _role_names(roles), digest)
+
+
+def _is_typed_json(annotation: object) -> bool:
+    """pydantic would drop the other keys of a TypedDict, and takes that of `typing` only from Python 3.12 on."""
+    parts = hints.parts_of(annotation)
+    return any((typing.get_origin(part) or part) is dict for part in parts) and not any(map(hints.is_record, parts))
+
+
+def _require_types_only(parameters: Parameters, returned: object, kind: str) -> None:
+    if parameters.has_field or any(map(hints.says_more, (*parameters.annotations, returned))):
+        raise InvalidArgument(f"{kind} is not validated, so its annotations must be plain types, without constraints")
 
 
 def described_aggregate(
@@ -157,7 +182,9 @@ def described_aggregate(
         raise InvalidArgument(f"an aggregate is a class with the methods step() and finalize(), not {aggregate!r}")
     _require_plain(aggregate.step)
     taken = hints.parameters_of(aggregate.step, parameters, is_method=True)
-    result = hints.hint_of(hints.returned_by(aggregate.finalize) if returns is None else returns).type
+    returned = hints.returned_by(aggregate.finalize) if returns is None else returns
+    _require_types_only(taken, returned, "an aggregate")
+    result = hints.hint_of(returned).type
     results, batches = _spelled({name: result}), _takes_batches(taken, batches)
     declaration = Declaration(name, FunctionKind.AGGREGATE, Volatility.STABLE, results, batches)
     return PythonFunction(declaration, aggregate, taken, _role_names(roles))

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import datetime
+import inspect
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import lru_cache
-from typing import Any
+from types import AsyncGeneratorType, CoroutineType, GeneratorType
+from typing import Any, NamedTuple
 
 from phantomdb.core import values as v
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     FeatureNotSupported,
+    InvalidDefinition,
     PythonFunctionFailed,
     QueryError,
     ReadOnlyTransaction,
@@ -33,7 +36,56 @@ PLAIN_CLASSES: Mapping[Type, type] = {
     v.ANY: int,
 }
 _PLAIN_ANY = frozenset({bool, float, str, bytes})
+_UNFINISHED = {CoroutineType: "a coroutine", GeneratorType: "a generator", AsyncGeneratorType: "an async generator"}
+_MONTH_DAYS = 30
 Row = tuple[object, ...]
+
+
+class Problem(NamedTuple):
+    """A part of a value that does not fit its annotation. `type`: pydantic's code, such as greater_than."""
+
+    path: tuple[str | int, ...]
+    message: str
+    type: str
+
+    @property
+    def field(self) -> str:
+        return ".".join(map(str, self.path))
+
+
+class Unfit(Exception):
+    """A value does not fit its annotation. The catcher knows whose fault that is, and raises the error for it."""
+
+    def __init__(self, problems: Sequence[Problem]) -> None:
+        super().__init__("; ".join(f"{one.field}: {one.message}" if one.path else one.message for one in problems))
+        self.problems = problems
+
+    def within(self, name: str) -> Unfit:
+        return Unfit([one._replace(path=(name, *one.path)) for one in self.problems])
+
+
+def is_lazy(function: Callable[..., object]) -> bool:
+    """Whether it is an `async def` or a generator, or decorates one: a call alone does not run these."""
+    tests = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
+    return any(test(one) for one in (function, inspect.unwrap(function)) for test in tests)
+
+
+def require_finished(returned: Any, name: str) -> None:
+    """Raises InvalidDefinition if the body of the function `name` has not run. Under a decorator, only the result shows
+    that a function is an `async def` or a generator."""
+    if (kind := _UNFINISHED.get(type(returned))) is not None:
+        if not isinstance(returned, AsyncGeneratorType):
+            returned.close()
+        raise InvalidDefinition(
+            f"{name} has not run: it has returned {kind}; write it with def and return, without async and yield"
+        )
+
+
+def as_timedeltas(value: Any) -> Any:
+    """An interval, or those in a list, as Python's spans of time."""
+    if isinstance(value, v.Interval):
+        return datetime.timedelta(_MONTH_DAYS * value.months + value.days, microseconds=value.microseconds)
+    return list(map(as_timedeltas, value)) if type(value) is list else value
 
 
 def translated(name: str, error: Exception) -> Exception:
@@ -59,6 +111,7 @@ def converter(name: str, target: Type) -> Callable[[object], object]:
     def convert(returned: object) -> object:
         if target.kind is Kind.ANY and type(returned) in _PLAIN_ANY:
             return returned
+        require_finished(returned, name)
         value = own_value(returned)
         if value is None:
             return None

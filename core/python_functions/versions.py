@@ -10,7 +10,7 @@ from __future__ import annotations
 import hashlib
 import inspect
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from decimal import Decimal
 from functools import partial
@@ -20,14 +20,9 @@ DIGEST_BYTES = 8
 _CONSTANTS = (type(None), bool, int, float, complex, Decimal, str, bytes)
 
 
-def version_of(function: Callable[..., object]) -> str:
-    """Returns a digest of a function. It stays the same while the function's code and the version of Python do."""
-    return version_of_all([function])
-
-
-def version_of_all(code: Iterable[object]) -> str:
-    """Returns a digest of functions and constants."""
-    text = "\n".join(_parts(tuple(code), set()))
+def version_of(*code: object) -> str:
+    """Returns a digest of functions and constants. It stays the same while they and the version of Python do."""
+    text = "\n".join(_parts(code, set()))
     return hashlib.blake2b(text.encode(errors="backslashreplace"), digest_size=DIGEST_BYTES).hexdigest()
 
 

@@ -8,6 +8,7 @@ import datetime
 from collections import UserString
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
+from enum import Enum
 from typing import Any
 
 from phantomdb.core._ext.values.objects import classes_of, register_conversion
@@ -92,6 +93,8 @@ def _of_subclass(value: Any) -> object:
             return _of_datetime(datetime.time(value.hour, value.minute, value.second, value.microsecond, value.tzinfo))
         case datetime.timedelta():
             return datetime.timedelta.__pos__(value)
+        case Enum():
+            return own_value(value.value)
         case UserString():
             return value.data
         case Sequence():
@@ -139,14 +142,11 @@ _CONVERSIONS: dict[type, Callable[[Any], object]] = {
 
 def foreign(value: object) -> str:
     """The words of an error for a value that cannot be a parameter, with the conversion that helps."""
-    from enum import Enum
     from os import PathLike
 
     name = type(value).__name__
     instead = (
-        "its value"
-        if isinstance(value, Enum)
-        else "str() of it"
+        "str() of it"
         if isinstance(value, PathLike)
         else (
             "a dict"

@@ -24,7 +24,7 @@ from phantomdb.frontends.graphql.fields.resolvers import RUN, Resolver
 from phantomdb.frontends.graphql.lifting import DocumentLifter, LiftedDocument
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.operations import Operation, Request, read_operations
-from phantomdb.frontends.graphql.python.annotations import require_distinct_names
+from phantomdb.frontends.graphql.python.types import require_distinct_names
 from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.field_types import FieldTypes

@@ -23,12 +23,14 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.python_functions.registered import PythonFunction, described_function
 from phantomdb.core.python_functions.registration import set_functions
-from phantomdb.core.python_functions.versions import version_of_all
+from phantomdb.core.python_functions.validated import Validated
+from phantomdb.core.python_functions.validation import Validator
+from phantomdb.core.python_functions.versions import version_of
 from phantomdb.frontends.graphql.cache import GraphqlCache
-from phantomdb.frontends.graphql.fields.resolvers import Resolver, resolver, role_names
+from phantomdb.frontends.graphql.fields.resolvers import Resolver, role_names
 from phantomdb.frontends.graphql.limits import Limits
-from phantomdb.frontends.graphql.python.annotations import require_distinct_names
-from phantomdb.frontends.graphql.python.types import Dataclass, Enumerated, parts_of
+from phantomdb.frontends.graphql.python.signatures import resolver
+from phantomdb.frontends.graphql.python.types import Enumerated, Record, parts_of, require_distinct_names
 from phantomdb.frontends.graphql.stored import StoredOperations
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.users.identity import LoginHook
@@ -96,9 +98,12 @@ class App:
 
         def register(function: F) -> F:
             name = getattr(function, "__name__", "")
-            new = described_function(name, function, volatility=volatility, roles=roles, version=version)
+            new = described_function(
+                name, function, volatility=volatility, roles=roles, version=version, validates_json=True
+            )
             self._require_new(new.declaration.name in self._functions, name)
             self._note(function, new.declaration.call_name, new.signature, new.roles, version)
+            self._note(*_rules_of(new.target.validators if isinstance(new.target, Validated) else ()))
             self._functions[new.declaration.name] = replace(new, is_field=False)
             return function
 
@@ -206,7 +211,7 @@ class App:
     def version(self) -> str:
         """What nodes compare. From its first use on, nothing more can be registered."""
         self._is_in_use = True
-        return self._version or version_of_all([repr(self._limits), *self._code])
+        return self._version or version_of(repr(self._limits), *self._code)
 
     def install(self, engine: QueryEngine) -> None:
         """Gives a database the functions, fields and limits. Raises InvalidArgument if it has another App."""
@@ -285,11 +290,17 @@ def opened_with(app: object, open_database: Callable[[], Database]) -> Database:
 def _definitions_of(new: Resolver) -> Iterator[object]:
     """What a field's place in the schema depends on, besides the code of its function."""
     yield _annotations_of(new.function)
+    yield from _rules_of([new.result.validator, *(column.validator for column in new.columns)])
+    yield from _rules_of(argument.validator for argument in new.arguments.values())
     for part in parts_of(new.used_types):
-        if isinstance(part, Dataclass):
+        if isinstance(part, Record):
             yield part.name, _annotations_of(part.class_), vars(part.class_).get("__post_init__")
         elif isinstance(part, Enumerated):
             yield part.name, repr(list(part.members.values()))
+
+
+def _rules_of(validators: Iterable[Validator | None]) -> list[object]:
+    return [(one.constraints, one.code) for one in validators if one is not None]
 
 
 def _annotations_of(target: object) -> tuple[tuple[str, str], ...]:

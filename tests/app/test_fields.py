@@ -6,7 +6,7 @@ import datetime
 import enum
 import math
 from collections.abc import Iterator
-from dataclasses import InitVar, dataclass, field
+from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import Annotated, Any, Literal
 from uuid import UUID
@@ -243,6 +243,18 @@ def test_a_mutation_whose_result_does_not_fit_changes_nothing(result: Any) -> No
         assert db.sql("SELECT count(*) FROM issue").scalar() == 3
 
 
+def test_a_row_whose_columns_share_a_name_is_refused() -> None:
+    own = App()
+
+    @own.query
+    def third(context: Context) -> Issue:
+        return context.row("SELECT * FROM issue JOIN person ON person.id = author_id WHERE issue.id = 3")
+
+    with phantomdb.open(":memory:", app=own) as db:
+        db.sql(SCHEMA)
+        assert codes_of(db, "{ third { id } }") == ["duplicate_column"]
+
+
 def test_rows_of_other_schemas_composite_keys_and_collections_can_be_returned() -> None:
     own, key = App(), UUID(int=5)
 
@@ -306,11 +318,6 @@ def test_limits_and_stored_operations_hold_for_every_session() -> None:
 
 
 @dataclass
-class WithInit:
-    secret: InitVar[str]
-
-
-@dataclass
 class MoveInput:
     other: int
 
@@ -325,12 +332,11 @@ def no_result(): ...  # type: ignore[no-untyped-def]
 def starred(*numbers: int) -> int: ...
 def positional(number: int, /) -> int: ...
 def either(value: int | str) -> int: ...
-def literal(value: Literal["a"]) -> int: ...
-def unordered() -> set[int]: ...
+def literal(value: Literal["a", 1]) -> int: ...
+def pair() -> tuple[int, str]: ...
 def bare_row() -> Row: ...
 def row_argument(issue: Issue) -> int: ...
 def unknown() -> Missing: ...  # type: ignore[name-defined]  # noqa: F821
-def with_init(value: WithInit) -> int: ...
 def alike(a_b: int, aB: int) -> int: ...  # noqa: N803
 def namesakes(first: Move, second: MoveInput) -> int: ...
 
@@ -345,12 +351,11 @@ def namesakes(first: Move, second: MoveInput) -> int: ...
         (starred, r"may not take \*numbers"),
         (positional, "by its name"),
         (either, "value needs an annotation"),
-        (literal, "an Enum"),
-        (unordered, "not set"),
+        (literal, "one class"),
+        (pair, "not tuple"),
         (bare_row, "names its table"),
         (row_argument, "can only be returned"),
         (unknown, "cannot be read"),
-        (with_init, "InitVar"),
         (alike, "one name in GraphQL"),
         (namesakes, "two types would be called MoveInput"),
     ],

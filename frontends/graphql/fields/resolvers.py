@@ -8,30 +8,30 @@
     def cancel(context: Context, flight: int) -> int:
         return context.sql("DELETE FROM booking WHERE flight_id = ?", (flight,)).row_count
 
-The decorators of phantomdb.App call resolver(). The parameters of a computed field are attributes of the row, which the
-plan then reads. Its keyword-only parameters are arguments in GraphQL, as are all parameters of a root field except the
-context. Types come from the annotations (python/). An exception is an error of the field; only the text of a
-GraphQLError or PhantomError leaves the process.
+An App's decorators make a Resolver (python/signatures.py). The parameters of a computed field are attributes
+of the row, which the plan then reads. Its keyword-only parameters are arguments in GraphQL, as are all parameters of a
+root field except the context. Types come from the annotations (python/). An exception is an error of the field; only
+the text of a GraphQLError or PhantomError leaves the process.
 """
 
 from __future__ import annotations
 
 import inspect
-import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
-from enum import Enum
-from functools import lru_cache
+from operator import call
 from typing import TYPE_CHECKING
 
-from graphql import GRAPHQL_MAX_INT, FieldNode, GraphQLError, GraphQLField
+from graphql import FieldNode, GraphQLArgument, GraphQLError, GraphQLField
 from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidDefinition
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.python_functions.context import Context, call_with_context
+from phantomdb.core.python_functions.results import require_finished
 from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role, role_named
+from phantomdb.core.values.outputs import python_rows
 from phantomdb.frontends.graphql.library import argument, get_argument_values
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
@@ -45,8 +45,9 @@ from phantomdb.frontends.graphql.planning.compiler import (
     Selection,
 )
 from phantomdb.frontends.graphql.python import types
-from phantomdb.frontends.graphql.python.annotations import Annotations, add_member, hints_of
+from phantomdb.frontends.graphql.python.inputs import Argument, Column, keywords_of
 from phantomdb.frontends.graphql.python.rows import TableRow, entity_named
+from phantomdb.frontends.graphql.schema.additions import warn_once
 from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.names import field_name
 
@@ -57,28 +58,25 @@ if TYPE_CHECKING:
 
 Function = Callable[..., object]
 RUN: ContextVar[Run] = ContextVar("run")  # for computed fields, which are called while the response is written
-_ROOTS = "Query", "Mutation"
-_WARNINGS_KEPT = 1000
-log = logging.getLogger("phantomdb.graphql")
+ROOTS = "Query", "Mutation"
 
 
 class Resolver(Struct, frozen=True):
     """A function with its types in GraphQL. `owner`: the type that has the field; empty until a schema has found the
-    type of `table`. `context`: the name of that parameter, and its position if it stands among the `attributes`."""
+    type of `table`. `context`: the name of that parameter, and its position if it stands among the `columns`."""
 
     owner: str
     table: str
     function: Function
-    attributes: tuple[str, ...]
-    arguments: Mapping[str, types.Member]  # by their names in GraphQL
-    defaults: Mapping[str, object]  # that the schema shows, likewise
-    result: types.PythonType
+    columns: tuple[Column, ...]
+    arguments: Mapping[str, Argument]  # by their names in GraphQL
+    result: types.Checked
     context: tuple[str, int | None] | None
     roles: frozenset[str] | None  # None: all who may read the attributes; only for a field of rows
 
     @property
     def is_root(self) -> bool:
-        return self.owner in _ROOTS
+        return self.owner in ROOTS
 
     def is_for(self, rights: Rights) -> bool:
         """Whether the role gets the field: it is the admin, is among `roles`, or inherits from one that is. A writer is
@@ -97,92 +95,53 @@ class Resolver(Struct, frozen=True):
         return self.owner, self.table, self.name
 
     @property
+    def attributes(self) -> list[str]:
+        return [column.attribute for column in self.columns]
+
+    @property
     def used_types(self) -> list[types.PythonType]:
-        return [*(member.type for member in self.arguments.values()), self.result]
+        return [*(one.member.type for one in self.arguments.values()), self.result.type]
 
     @property
     def returned_tables(self) -> list[str]:
-        return [part.table for part in types.parts_of([self.result]) if isinstance(part, TableRow)]
+        return [part.table for part in types.parts_of([self.result.type]) if isinstance(part, TableRow)]
 
     def field(self, schema: SchemaBase, schema_field: SchemaField) -> GraphQLField:
+        def declared(member: types.Member, default: object) -> GraphQLArgument:
+            if default is not None and isinstance(plain := types.without_null(member.type), types.Enumerated):
+                default = plain.labels(schema).get(default)
+            return argument(member.type.graphql(schema, is_optional=member.has_default), default, member.description)
+
         return GraphQLField(
-            self.result.graphql(schema),
-            {
-                name: argument(member.type.graphql(schema, is_optional=member.has_default), self.defaults.get(name))
-                for name, member in self.arguments.items()
-            },
+            self.result.type.graphql(schema),
+            {name: declared(one.member, one.shown) for name, one in self.arguments.items()},
             description=inspect.getdoc(self.function),
             extensions={SCHEMA_FIELD: schema_field},
         )
 
     def call(self, run: Run | None, values: list[object], arguments: Arguments) -> object:
-        """`values`: of the attributes. `run` may be None if it takes no context."""
-        keywords = types.with_nulls(self.arguments, types.keywords_of(self.arguments, arguments))
+        """`values`: of the columns. `run` may be None if it takes no context."""
+        keywords = keywords_of(self.arguments, arguments) if self.arguments else {}
         if self.context is None:
-            return self.function(*values, **keywords)
-        assert run is not None
-        name, position = self.context
+            returned = self.function(*values, **keywords)
+        else:
+            assert run is not None
+            name, position = self.context
 
-        def with_context(context: Context) -> object:
-            if position is None:
-                return self.function(*values, **keywords, **{name: context})
-            return self.function(*values[:position], context, *values[position:], **keywords)
+            def with_context(context: Context) -> object:
+                if position is None:
+                    return self.function(*values, **keywords, **{name: context})
+                return self.function(*values[:position], context, *values[position:], **keywords)
 
-        return call_with_context(run.session, with_context, may_write=self.owner == "Mutation")
+            returned = call_with_context(run.session, with_context, may_write=self.owner == "Mutation")
+        require_finished(returned, self.function.__name__)
+        return returned
 
 
 def role_names(roles: AnyRole | Iterable[AnyRole]) -> frozenset[str]:
     """The names of one role or several. Raises InvalidArgument for anything else."""
     several = roles if isinstance(roles, Iterable) and not isinstance(roles, str) else [roles]
     return frozenset(str(Role.ADMIN if role == OWNER else role_named(role)) for role in several)
-
-
-def resolver(owner: str, function: Function, roles: frozenset[str] | None, table: str) -> Resolver:
-    """Describes a Python function as a field of the root `owner`, or of the rows of `table`. Raises InvalidDefinition
-    if it cannot be one."""
-    name = _name_of(function)
-    hints, annotations, is_root = hints_of(function, name), Annotations(), owner in _ROOTS
-    attributes: list[str] = []
-    arguments: dict[str, types.Member] = {}
-    defaults, context = {}, None
-    for item in inspect.signature(function).parameters.values():
-        is_attribute = not is_root and item.kind is not item.KEYWORD_ONLY
-        if item.kind in (item.VAR_POSITIONAL, item.VAR_KEYWORD):
-            raise InvalidDefinition(f"{name} may not take *{item.name}")
-        if is_root and item.kind is item.POSITIONAL_ONLY:
-            raise InvalidDefinition(f"{name}: GraphQL passes {item.name} by its name, so it cannot stand before /")
-        if context is None and hints.get(item.name) is Context:
-            context = item.name, len(attributes) if is_attribute else None
-        elif is_attribute and item.name not in hints:
-            raise InvalidDefinition(f"{name}: {item.name} needs an annotation: that of its column, or Context")
-        elif is_attribute:
-            attributes.append(field_name(item.name))
-        else:
-            type_ = annotations.type_of(hints.get(item.name), f"{name}: {item.name}", is_input=True)
-            add_member(arguments, types.Member(item.name, type_, item.default is not item.empty), name)
-            defaults[field_name(item.name)] = _shown_default(item, type_)
-    result = annotations.result(hints.get("return"), f"{name}: return")
-    return Resolver(owner, table, function, tuple(attributes), arguments, defaults, result, context, roles)
-
-
-def _name_of(function: object) -> str:
-    name = getattr(function, "__name__", None)
-    if not callable(function) or not isinstance(name, str):
-        raise InvalidDefinition(f"a function with a name is expected, not {function!r}")
-    if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
-        raise InvalidDefinition(f"{name} runs in the thread of its transaction, so write it with def, not async def")
-    if inspect.isgeneratorfunction(function):
-        raise InvalidDefinition(f"{name} must return its result, not yield it: return a list")
-    return name
-
-
-def _shown_default(item: inspect.Parameter, type_: types.PythonType) -> object:
-    """The default as a request would write it; None: the schema shows none, and Python fills it in."""
-    default, [plain] = item.default, type_.inner() if type_.is_nullable else [type_]
-    if isinstance(plain, types.Enumerated) and isinstance(default, Enum):
-        return default.name
-    is_plain = isinstance(default, str) or (isinstance(default, int | float) and abs(default) <= GRAPHQL_MAX_INT)
-    return default if is_plain and isinstance(plain, types.Scalar) else None
 
 
 def in_catalog(resolvers: Iterable[Resolver], catalog: Catalog, entities: Mapping[int, Entity]) -> Iterator[Resolver]:
@@ -193,7 +152,7 @@ def in_catalog(resolvers: Iterable[Resolver], catalog: Catalog, entities: Mappin
         if (problem := _problem_of(one, owner, catalog, entities)) is None:
             yield one if owner is None else replace(one, owner=owner.type_name)
         else:
-            _warn_once(f"GraphQL has no field for the function {one.function.__name__}: {problem}")
+            warn_once(f"GraphQL has no field for the function {one.function.__name__}: {problem}")
 
 
 def _problem_of(one: Resolver, owner: Entity | None, catalog: Catalog, entities: Mapping[int, Entity]) -> str | None:
@@ -212,11 +171,6 @@ def unreadable_table(one: Resolver, catalog: Catalog, entities: Mapping[int, Ent
     """A table whose rows the function returns, and whose primary key is not among these entities."""
     found = {name: entity_named(catalog, entities, name) for name in one.returned_tables}
     return next((name for name, entity in found.items() if entity is None or entity.primary_key is None), None)
-
-
-@lru_cache(maxsize=_WARNINGS_KEPT)
-def _warn_once(message: str) -> None:
-    log.warning(message)
 
 
 class ComputedField(SchemaField, Struct, frozen=True):
@@ -239,14 +193,16 @@ class ComputedField(SchemaField, Struct, frozen=True):
             raise GraphQLError(f"{resolver.name} cannot be selected with asOf: its function would read today's rows")
         if runs_statements:
             compiler.routine = compiler.routine or resolver.function
-        indexes = [selection.output_index(source.value(self.entity.attributes[name])) for name in resolver.attributes]
-        output = resolver.result.output(compiler, nodes)
+        read = [source.value(self.entity.attributes[name]) for name in resolver.attributes]
+        indexes, convert = list(map(selection.output_index, read)), python_rows([one.type for one in read])
+        output, readers = resolver.result.output(compiler, nodes), [column.read for column in resolver.columns]
 
         def value(row: Sequence[object]) -> object:
-            run = RUN.get() if runs_statements else None
-            return output.prepare(resolver.call(run, [row[index] for index in indexes], arguments), run)
+            run, stored = RUN.get() if runs_statements else None, [row[index] for index in indexes]
+            values = list(map(call, readers, stored if convert is None else convert(stored)))
+            return output.prepare(resolver.call(run, values, arguments), run)
 
-        is_nullable = resolver.result.is_nullable
+        is_nullable = resolver.result.type.is_nullable
         return Member(WHOLE_ROW, WHOLE_ROW, ConvertedShape(value, output.shape, is_nullable), is_nullable)
 
 
@@ -279,5 +235,5 @@ class ResolverField(SchemaField, Struct, frozen=True):
         definition = root_type.fields[nodes[0].name.value]  # type: ignore[attr-defined]
         resolver = self.resolver
         compiler.routine = compiler.routine or resolver.function
-        output, is_nullable = resolver.result.output(compiler, nodes), resolver.result.is_nullable
+        output, is_nullable = resolver.result.output(compiler, nodes), resolver.result.type.is_nullable
         return CompiledResolver(name, nodes, output.shape, is_nullable, resolver, definition, output)

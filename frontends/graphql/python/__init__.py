@@ -1,6 +1,7 @@
 """Fields in Python: what their annotations mean in GraphQL. fields/resolvers.py makes the fields.
 
-types.py          scalars, lists, enums and dataclasses: their types in a schema, and how their values are converted
+types.py          scalars, lists, enums, models and dataclasses: their types in a schema, and the way of their values
 rows.py           a returned row of a table, which is read again with its relations
-annotations.py    from an annotation to one of these
+inputs.py         the arguments and columns of a call, and their refusal
+annotations.py    from an annotation to a type; signatures.py: from a function to its field. Only these load pydantic
 """

@@ -3,65 +3,106 @@ function is registered, and not by a request."""
 
 from __future__ import annotations
 
+import collections.abc
 import dataclasses
 import datetime
 import re
 import types
 import typing
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from enum import Enum, Flag
-from typing import Annotated, Any, get_args, get_origin
+from functools import cache
+from typing import Annotated, Any, Literal, get_args, get_origin
 from uuid import UUID
 
+from pydantic import AfterValidator, AwareDatetime, BaseModel, Field, JsonValue, NaiveDatetime, RootModel
+from pydantic.fields import FieldInfo
+from pydantic_core import PydanticUndefined
+
+from phantomdb.core import values as v
 from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.python_functions.annotations import type_named
-from phantomdb.core.values import INT, INTERVAL, JSON, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, Type
+from phantomdb.core.python_functions.validation import (
+    Validator,
+    field_of,
+    fields_of,
+    hints_of,
+    is_model,
+    plain_annotation,
+)
+from phantomdb.core.values import Type
 from phantomdb.frontends.graphql.python.rows import TableRow
 from phantomdb.frontends.graphql.python.types import (
-    Dataclass,
+    Checked,
     Enumerated,
     ListOf,
     Member,
-    Named,
     Nothing,
     Nullable,
     PythonType,
+    Record,
     Scalar,
-    parts_of,
 )
 from phantomdb.frontends.graphql.schema.names import field_name, type_name
 
-_ANY = Any, object
-_SCALARS: dict[object, Type] = {
-    **TYPES_BY_CLASS,  # type: ignore[dict-item]
-    **dict.fromkeys((dict, *_ANY), JSON),
-    int: INT,
-    datetime.datetime: TIMESTAMPTZ,
-    datetime.timedelta: INTERVAL,
-    UUID: UUID_TYPE,
-}
+_ANY = Any, object, JsonValue
+_SCALARS: list[tuple[object, Type]] = [
+    *((class_, v.JSON) for class_ in (dict, *_ANY)),
+    (int, v.INT),
+    (datetime.datetime, v.TIMESTAMPTZ),
+    (datetime.timedelta, v.INTERVAL),
+    (UUID, v.UUID_TYPE),
+    *v.TYPES_BY_CLASS.items(),
+]
+_LISTS = list, set, frozenset, collections.abc.Sequence
 _ENUM_VALUE = re.compile(r"(?!__|(?:true|false|null)\Z)[A-Za-z_][A-Za-z0-9_]*")
 _INPUT = "Input"
 
 
-def hints_of(target: object, name: str) -> dict[str, object]:
-    """The annotations of a function or class. May raise InvalidDefinition."""
-    try:
-        return typing.get_type_hints(target, include_extras=True)
-    except (NameError, AttributeError, SyntaxError, TypeError) as error:
-        raise InvalidDefinition(
-            f"the annotations of {name} cannot be read: {error}; define their classes first, at the top of a module"
-        ) from None
+def _local(time: datetime.time) -> datetime.time:
+    if time.tzinfo is not None:
+        raise ValueError("Input should not have timezone info")
+    return time
+
+
+# What a scalar of GraphQL holds, where that is less than its class in Python does.
+_BOUNDS: dict[Type, object] = {
+    **{
+        type_: Annotated[int, Field(ge=-(1 << bits - 1), lt=1 << bits - 1)]
+        for type_, bits in ((v.SMALLINT, 16), (v.INT, 32), (v.BIGINT, 64))
+    },
+    v.DATE: datetime.date,
+    v.TIME: Annotated[datetime.time, AfterValidator(_local)],
+    v.TIMESTAMP: NaiveDatetime,
+    v.TIMESTAMPTZ: AwareDatetime,
+}
+
+
+@cache
+def _bounds_of(type_: Type) -> Validator | None:
+    bounds: Any = _BOUNDS.get(type_.innermost)
+    if bounds is None:
+        return None
+    return Validator(field_of(bounds if type_.element is None else list[bounds | None]), str(type_))
 
 
 class Annotations:
     """Reads those of one function."""
 
     def __init__(self) -> None:
-        self._dataclasses: dict[tuple[type, bool], Dataclass] = {}
+        self._records: dict[tuple[type, bool], Record] = {}
 
-    def result(self, hint: object, where: str) -> PythonType:
-        return Nothing() if hint is types.NoneType else self.type_of(hint, where, is_input=False)
+    def result(self, hint: object, where: str, *, may_be_unfinished: bool) -> Checked:
+        """`may_be_unfinished`: a decorator hides an `async def` or a generator. Then all but None, such as a future,
+        tells that its body has not run; otherwise a function without a result may return what it likes."""
+        if hint is types.NoneType:
+            return Checked(Nothing(), Validator(field_of(hint), where) if may_be_unfinished else None, where)
+        type_ = self.type_of(hint, where, is_input=False)
+        return Checked(type_, Validator(field_of(hint), where), where)
+
+    def member(self, name: str, field: FieldInfo, where: str, *, is_input: bool) -> Member:
+        type_ = self.type_of(field.rebuild_annotation(), where, is_input=is_input)
+        return Member(name, type_, not field.is_required(), field.description)
 
     def type_of(self, hint: object, where: str, *, is_input: bool) -> PythonType:
         """Raises InvalidDefinition, which says `where` the annotation is."""
@@ -71,24 +112,30 @@ class Annotations:
             return self._annotated(arguments[0], arguments[1:], where, is_input)
         if origin in (typing.Union, types.UnionType) and len(others) == 1:
             return Nullable(self.type_of(others[0], where, is_input=is_input))
-        if origin is list and arguments:
+        if (origin in _LISTS and arguments) or (origin is tuple and arguments[1:] == (...,)):
             element = self.type_of(arguments[0], where, is_input=is_input)
             return ListOf(element, skips_missing=isinstance(element, TableRow))
+        if origin is Literal:
+            return self._literal(hint, arguments, where, is_input)
         if isinstance(hint, typing.NewType):
             return self.type_of(hint.__supertype__, where, is_input=is_input)
         if isinstance(hint, type) and issubclass(hint, Enum):
             return _enumerated(hint, where)
-        if isinstance(hint, type) and dataclasses.is_dataclass(hint):
-            return self._dataclass(hint, is_input)
+        if isinstance(hint, type) and issubclass(hint, RootModel):
+            raise InvalidDefinition(f"{where}: a RootModel has no fields for GraphQL; write its type with Annotated")
+        if isinstance(hint, type) and (issubclass(hint, BaseModel) or dataclasses.is_dataclass(hint)):
+            return self._record(hint, is_input)
         if origin is Mapping:
             raise InvalidDefinition(f'{where}: a row names its table, as in Annotated[Row, "issue"]; JSON is a dict')
-        if (class_ := next((one for one in _SCALARS if one is (origin or hint)), None)) is None:
-            raise InvalidDefinition(
-                f"{where} needs an annotation that GraphQL has a type for, such as int, str, list[float], an Enum or a "
-                f"dataclass{'' if hint is None else f', not {hint!r}'}"
-            )
-        scalar = Scalar(_SCALARS[class_], class_ if isinstance(class_, type) else None)
-        return Nullable(scalar) if class_ in _ANY else scalar
+        if (type_ := next((type_ for class_, type_ in _SCALARS if class_ is (origin or hint)), None)) is not None:
+            scalar = Scalar(type_, _bounds_of(type_), is_timedelta=hint is datetime.timedelta)
+            return Nullable(scalar) if hint in _ANY else scalar
+        if (plain := plain_annotation(hint)) is not None:
+            return self.type_of(plain, where, is_input=is_input)
+        raise InvalidDefinition(
+            f"{where} needs an annotation that GraphQL has a type for, such as int, str, list[float], an Enum, a model "
+            f"or a dataclass{'' if hint is None else f', not {hint!r}'}"
+        )
 
     def _annotated(self, hint: object, notes: Iterable[object], where: str, is_input: bool) -> PythonType:
         """Annotated[Row, "issue"] names a table, and Annotated[int, "bigint"] a type of SQL."""
@@ -100,47 +147,69 @@ class Annotations:
         type_, named = self.type_of(hint, where, is_input=is_input), next(filter(None, map(type_named, texts)), None)
         if named is None:
             return type_
-        return Nullable(Scalar(named)) if type_.is_nullable else Scalar(named)
+        scalar = Scalar(named, _bounds_of(named), is_timedelta=hint is datetime.timedelta)
+        return Nullable(scalar) if type_.is_nullable else scalar
 
-    def _dataclass(self, class_: type, is_input: bool) -> Dataclass:
-        if (known := self._dataclasses.get((class_, is_input))) is not None:
+    def _literal(self, hint: object, allowed: Sequence[Any], where: str, is_input: bool) -> PythonType:
+        """Texts that are names become an enum, which is called after the place of the annotation."""
+        values = [value for value in allowed if value is not None]
+        if len(classes := set(map(type, values))) != 1:
+            raise InvalidDefinition(f"{where}: the values of a Literal must have one class")
+        if classes == {str} and all(map(_ENUM_VALUE.fullmatch, values)):
+            type_: PythonType = Enumerated(hint, type_name(where), {value: value for value in values})
+        else:
+            type_ = self.type_of(classes.pop(), where, is_input=is_input)
+        return Nullable(type_) if None in allowed else type_
+
+    def _record(self, class_: type, is_input: bool) -> Record:
+        if (known := self._records.get((class_, is_input))) is not None:
             return known
         name = type_name(class_.__name__)
         name += _INPUT if is_input and not name.endswith(_INPUT) else ""
-        new = self._dataclasses[class_, is_input] = Dataclass(class_, name, is_input=is_input)
-        hints = hints_of(class_, class_.__name__)
-        if is_input and any(isinstance(hint, dataclasses.InitVar) for hint in hints.values()):
-            raise InvalidDefinition(f"{class_.__name__} cannot be an input with an InitVar: make that a field")
-        for field in dataclasses.fields(class_):
-            if field.init or not is_input:
-                has_default = not (field.default is field.default_factory is dataclasses.MISSING)
-                type_ = self.type_of(hints[field.name], f"{class_.__name__}: {field.name}", is_input=is_input)
-                add_member(new.members, Member(field.name, type_, has_default), class_.__name__)
+        new = self._records[class_, is_input] = Record(class_, name, is_input=is_input)
+        for attribute, field in (_inputs_of(class_) if is_input else _results_of(class_)).items():
+            where = f"{class_.__name__}: {attribute}"
+            alias = field.validation_alias if is_input else field.serialization_alias
+            shown = alias if isinstance(alias, str) else attribute
+            takes_alias = is_input and _config_of(class_).get("validate_by_alias", True)
+            member = self.member(shown if takes_alias else attribute, field, where, is_input=is_input)
+            add_member(new.members, shown, member, class_.__name__)
+            if not is_input and not is_model(class_):
+                new.attributes[attribute] = Checked(member.type, Validator(field, where), where)
         if not new.members:
             raise InvalidDefinition(f"{class_.__name__} needs a field: GraphQL has no empty types")
         return new
 
 
-def add_member(members: dict[str, Member], member: Member, owner: str) -> None:
-    """Raises InvalidDefinition if two names in Python are the same in GraphQL."""
-    if (other := members.setdefault(field_name(member.name), member)) is not member:
+def _config_of(class_: type) -> Mapping[str, object]:
+    return getattr(class_, "model_config", None) or getattr(class_, "__pydantic_config__", {})
+
+
+def _inputs_of(class_: type) -> dict[str, FieldInfo]:
+    return {name: field for name, field in fields_of(class_).items() if field.init is not False}
+
+
+def _results_of(class_: Any) -> dict[str, FieldInfo]:
+    """The fields that pydantic would serialize."""
+    fields = {name: field for name, field in fields_of(class_).items() if not field.init_var and not field.exclude}
+    for name, one in class_.__pydantic_decorators__.computed_fields.items() if is_model(class_) else ():
+        declared = one.info.return_type
+        hint = hints_of(one.func, name).get("return") if declared is PydanticUndefined else declared
+        fields[name] = field_of(hint, Field(serialization_alias=one.info.alias, description=one.info.description))
+    return fields
+
+
+def add_member(members: dict[str, Member], name: str, member: Member, owner: str) -> str:
+    """Returns its name in GraphQL. Raises InvalidDefinition if another member has that."""
+    if (other := members.setdefault(field_name(name), member)) is not member:
         raise InvalidDefinition(f"{owner}: {other.name} and {member.name} have one name in GraphQL; rename one")
+    return field_name(name)
 
 
 def _enumerated(class_: type[Enum], where: str) -> Enumerated:
-    new = Enumerated(class_, type_name(class_.__name__))
+    new = Enumerated(class_, type_name(class_.__name__), {member.name: member for member in class_})
     if issubclass(class_, Flag) or not new.members or not all(map(_ENUM_VALUE.fullmatch, new.members)):
         raise InvalidDefinition(
             f"{where}: {class_.__name__} must be an Enum, and no Flag, with members whose names GraphQL allows"
         )
     return new
-
-
-def require_distinct_names(types_: Iterable[PythonType]) -> None:
-    """Raises InvalidDefinition if two types would have one name."""
-    seen: dict[str, tuple[type, bool]] = {}
-    for type_ in parts_of(types_):
-        if isinstance(type_, Named):
-            meaning = type_.class_, isinstance(type_, Dataclass) and type_.is_input
-            if seen.setdefault(type_.name, meaning) != meaning:
-                raise InvalidDefinition(f"two types would be called {type_.name} in GraphQL; rename one of the classes")

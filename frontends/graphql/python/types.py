@@ -1,7 +1,7 @@
 """The types of the arguments and results of fields in Python. Each knows three things:
 
 graphql()    its type in a schema
-read()       how an argument, as graphql-core has coerced it, becomes a Python value
+read()       how an argument, as graphql-core has coerced it, becomes what pydantic validates
 output()     how a result is written, for the fields that a request selects
 """
 
@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import datetime
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from copy import deepcopy
 from enum import Enum
-from typing import Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from graphql import (
     FieldNode,
@@ -26,18 +26,24 @@ from graphql import (
     GraphQLNonNull,
     GraphQLNullableType,
     GraphQLObjectType,
+    GraphQLString,
 )
 
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ListShape, ObjectShape, ValueShape
-from phantomdb.core.values import Interval, Type
+from phantomdb.core.errors.statements import InvalidDefinition
+from phantomdb.core.python_functions.results import Unfit, as_timedeltas
+from phantomdb.core.values import Enumeration, Type
 from phantomdb.core.values.parameters import bound_value
 from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Compiler, Run
 from phantomdb.frontends.graphql.schema.base import SchemaBase
+from phantomdb.frontends.graphql.schema.enums import STANDS_FOR, Labels
 from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE, loose_shape_of, output_type
 
+if TYPE_CHECKING:
+    from phantomdb.core.python_functions.validation import Validator
+
 NO_TABLE = 0  # the owner of fields and types that belong to no table
-_MONTH_DAYS = 30
 
 
 class Output(NamedTuple):
@@ -70,7 +76,7 @@ class PythonType(ABC):
 
 
 def parts_of(types: Iterable[PythonType]) -> Iterator[PythonType]:
-    """These types and all inside them, each once: a dataclass may contain itself."""
+    """These types and all inside them, each once: a record may contain itself."""
     found = list(types)
     for type_ in found:
         yield type_
@@ -82,6 +88,16 @@ def mismatch(value: object, expected: str) -> GraphQLError:
         f"the function has returned a {type(value).__name__} where {expected} is expected",
         extensions={"code": OTHER_TYPE},
     )
+
+
+def unfit_result(where: str, unfit: Unfit) -> GraphQLError:
+    return GraphQLError(f"{where} does not fit its annotation: {unfit}", extensions={"code": OTHER_TYPE})
+
+
+def without_null(type_: PythonType) -> PythonType:
+    while isinstance(type_, Nullable):
+        [type_] = type_.inner()
+    return type_
 
 
 class Nullable(PythonType):
@@ -104,24 +120,29 @@ class Nullable(PythonType):
 
 
 class Scalar(PythonType):
-    """A value of a type of SQL. `class_`: what an argument must be; None: whatever the scalar takes."""
+    """A value of a type of SQL. `bounds`: what the scalar asks of a result beyond its class, such as 32 bits."""
 
-    def __init__(self, type_: Type, class_: type | None = None) -> None:
-        self.type, self._class = type_, class_
+    def __init__(self, type_: Type, bounds: Validator | None, *, is_timedelta: bool = False) -> None:
+        self.type, self._bounds, self._is_timedelta = type_, bounds, is_timedelta
 
     def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType:
         return cast("GraphQLNullableType", output_type(self.type))
 
     def read(self, value: object) -> object:
-        if self._class is datetime.timedelta and isinstance(value, Interval):
-            return datetime.timedelta(value.months * _MONTH_DAYS + value.days, microseconds=value.microseconds)
-        if self._class is dict and not isinstance(value, dict):
-            raise GraphQLError(f"a JSON object is expected, not a {type(value).__name__}")
-        return super().read(value)
+        return as_timedeltas(value) if self._is_timedelta else super().read(value)
 
     def output(self, compiler: Compiler, nodes: Sequence[FieldNode]) -> Output:
+        bounds = self._bounds
+
         def prepare(value: object, _run: Run | None) -> object:
-            return bound_value(value) if isinstance(value, datetime.timedelta) else value
+            if bounds is None or value is None:
+                return bound_value(value) if isinstance(value, datetime.timedelta) else value
+            try:
+                return bounds.valid(value)
+            except Unfit as unfit:
+                raise GraphQLError(
+                    f"{output_type(self.type)} cannot represent the result: {unfit}", extensions={"code": OTHER_TYPE}
+                ) from None
 
         return Output(prepare, loose_shape_of(self.type))
 
@@ -140,39 +161,70 @@ class ListOf(PythonType):
     """`skips_missing`: its elements are rows, and those that the role cannot read are left out."""
 
     def __init__(self, element: PythonType, *, skips_missing: bool) -> None:
-        self._element, self._skips_missing = element, skips_missing
+        self.element, self.skips_missing = element, skips_missing
 
     def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType:
-        return GraphQLList(self._element.graphql(schema))
+        return GraphQLList(self.element.graphql(schema))
 
     def read(self, value: object) -> object:
         assert isinstance(value, list)
-        return [self._element.read(item) for item in value]
+        return [self.element.read(item) for item in value]
 
     def output(self, compiler: Compiler, nodes: Sequence[FieldNode]) -> Output:
         has_fields = nodes[0].selection_set is not None
         (compiler.meter.add_list if has_fields else compiler.meter.add_values)(None)
-        element = self._element.output(compiler, nodes)
+        element = self.element.output(compiler, nodes)
         check = compiler.meter.check_page("the function must return fewer") if has_fields else None
 
         def prepare(value: object, run: Run | None) -> object:
             if value is None:
                 return None
-            if not isinstance(value, list | tuple):
+            if not isinstance(value, list | tuple | Set):
                 raise mismatch(value, "a list")
             items = [element.prepare(item, run) for item in (value if check is None else check(list(value)))]
-            return [item for item in items if item is not None] if self._skips_missing else items
+            return [item for item in items if item is not None] if self.skips_missing else items
 
-        return Output(prepare, ListShape(element.shape, self._element.is_nullable))
+        return Output(prepare, ListShape(element.shape, self.element.is_nullable))
 
     def inner(self) -> Iterable[PythonType]:
-        return (self._element,)
+        return (self.element,)
+
+
+class Checked(NamedTuple):
+    """The type of a result, or of an attribute of one, with the rules of its annotation. `where` that annotation is."""
+
+    type: PythonType
+    validator: Validator | None
+    where: str
+
+    def valid(self) -> Callable[[object], object]:
+        """The function that validates a value. A record applies its own serializers, to the selected fields."""
+        validator, where, plain = self.validator, self.where, without_null(self.type)
+        if validator is None:
+            return lambda value: value
+        has_missing = isinstance(plain, ListOf) and plain.skips_missing
+        is_dumped = validator.says_more and not any(isinstance(part, Record) for part in parts_of([plain]))
+
+        def valid(value: object) -> object:
+            if has_missing and isinstance(value, list | tuple):
+                value = [item for item in value if item is not None]
+            try:
+                return validator.dumped(validator.valid(value)) if is_dumped else validator.valid(value)
+            except Unfit as unfit:
+                raise unfit_result(where, unfit) from None
+
+        return valid
+
+    def output(self, compiler: Compiler, nodes: Sequence[FieldNode]) -> Output:
+        (prepare, shape), valid = self.type.output(compiler, nodes), self.valid()
+        return Output(lambda value, run: prepare(valid(value), run), shape)
 
 
 class Named(PythonType):
-    """A class with a type of its own in the schema. It gets a number there if a table's type has its `name`."""
+    """A class, or a Literal, with a type of its own in the schema. It gets a number there if a table's type has its
+    `name`."""
 
-    def __init__(self, class_: type, name: str) -> None:
+    def __init__(self, class_: Any, name: str) -> None:
         self.class_, self.name = class_, name
 
     def name_in(self, schema: SchemaBase) -> str:
@@ -181,7 +233,7 @@ class Named(PythonType):
     @property
     def description(self) -> str | None:
         """The docstring, unless Python has made it up."""
-        text = vars(self.class_).get("__doc__")
+        text = vars(self.class_).get("__doc__") if isinstance(self.class_, type) else None
         return None if not text or text.startswith(f"{self.class_.__name__}(") else " ".join(text.split())
 
     def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType:
@@ -191,74 +243,121 @@ class Named(PythonType):
     def _new_type(self, schema: SchemaBase) -> GraphQLNullableType: ...
 
 
-class Enumerated(Named):
-    """An enum, whose values in GraphQL are the names of its members."""
+def require_distinct_names(types_: Iterable[PythonType]) -> None:
+    """Raises InvalidDefinition if two types would have one name."""
+    seen: dict[str, tuple[object, bool]] = {}
+    for type_ in parts_of(types_):
+        if isinstance(type_, Named):
+            meaning = type_.class_, isinstance(type_, Record) and type_.is_input
+            if seen.setdefault(type_.name, meaning) != meaning:
+                raise InvalidDefinition(f"two types would be called {type_.name} in GraphQL; rename one of the classes")
 
-    def __init__(self, class_: type[Enum], name: str) -> None:
+
+class Enumerated(Named):
+    """An Enum, or a Literal of texts. `members`: by their names, which are the values in GraphQL.
+
+    An Enum that mirrors an enumerated type of SQL has that type in GraphQL too, so that one variable serves both.
+    """
+
+    def __init__(self, class_: Any, name: str, members: Mapping[str, Any]) -> None:
         super().__init__(class_, name)
-        self.members = {member.name: member for member in class_}
+        self.members, self._is_enum = members, isinstance(class_, type)
+        values = {one.value: one for one in members.values() if isinstance(one, Enum) and isinstance(one.value, str)}
+        is_clear = len(values) == len(members) and all(members.get(key, one) is one for key, one in values.items())
+        self._spellings = [members, values] if is_clear else [members]
+        self._read = {key: one for spelling in self._spellings for key, one in spelling.items()}
+
+    def _mirrored(self, schema: SchemaBase) -> tuple[Labels, Mapping[str, Any]] | None:
+        """SQL's type of this name, and the members by its labels. Either side may have more than the other, since a
+        migration and a deployment do not happen at once."""
+        number = schema.types.owner(self.name)
+        found = schema.catalog.get(number) if number and self._is_enum else None
+        if not isinstance(found, Enumeration) or not schema.audience.exposes(schema.catalog, found.schema):
+            return None
+        enum, labels = schema.inputs.labels(found.id), set(found.labels)
+        spelling = next((one for one in self._spellings if labels <= one.keys() or labels >= one.keys()), None)
+        return None if enum is None or enum.name != self.name or spelling is None else (enum, spelling)
+
+    def labels(self, schema: SchemaBase) -> dict[object, str]:
+        """The values in GraphQL, by the members."""
+        if (mirrored := self._mirrored(schema)) is None:
+            return {member: name for name, member in self.members.items()}
+        return {member: name for name, member in mirrored[1].items() if name in mirrored[0].values}
+
+    def name_in(self, schema: SchemaBase) -> str:
+        return self.name if self._mirrored(schema) else super().name_in(schema)
 
     def _new_type(self, schema: SchemaBase) -> GraphQLNullableType:
-        return GraphQLEnumType(
-            self.name_in(schema), {name: name for name in self.members}, description=self.description
-        )
+        if (mirrored := self._mirrored(schema)) is not None:
+            return mirrored[0]
+        name, values = self.name_in(schema), {name: name for name in self.members}
+        if self._is_enum:
+            return GraphQLEnumType(name, values, description=self.description)
+        return Labels(name, values, extensions={STANDS_FOR: (GraphQLString,)})
 
     def read(self, value: object) -> object:
-        return self.members[str(value)]
+        return self._read.get(str(value), value)
 
     def output(self, compiler: Compiler, nodes: Sequence[FieldNode]) -> Output:
+        labels = self.labels(compiler.schema)
+
         def prepare(value: object, _run: Run | None) -> object:
-            try:
-                return None if value is None else self.class_(value).name  # a member, or the value that a column has
-            except ValueError:
-                raise mismatch(value, f"a member of {self.name}") from None
+            try:  # a model may hold a member's value
+                return None if value is None else labels[self.class_(value) if self._is_enum else value]
+            except (ValueError, KeyError):
+                raise mismatch(value, f"a value of {self.name}") from None
 
         return Output(prepare, ValueShape(json_writer.TEXT))
 
 
 class Member(NamedTuple):
-    """A parameter of a function, or a field of a dataclass, with its `name` in Python."""
+    """A parameter of a function, or a field of a record, with the `name` by which Python or pydantic takes it."""
 
     name: str
     type: PythonType
     has_default: bool = False
+    description: str | None = None
 
 
-def keywords_of(members: Mapping[str, Member], given: Mapping[str, object]) -> dict[str, object]:
-    """Arguments or the fields of an input, by their names in Python. GraphQL accepts null for all that has a default;
-    where the annotation does not, the default applies."""
-    return {
-        member.name: member.type.read(value)
-        for name, value in given.items()
-        if (member := members[name]).type.is_nullable or value is not None
-    }
-
-
-class Dataclass(Named):
-    """`members`: by their names in GraphQL. They are filled in later, since they may refer to this type."""
+class Record(Named):
+    """A model or dataclass. `members`: by their names in GraphQL. They are filled in later, since they may refer to
+    this type. `attributes`: those of a standard dataclass as a result, which nothing has validated before."""
 
     def __init__(self, class_: type, name: str, *, is_input: bool) -> None:
         super().__init__(class_, name)
         self.is_input = is_input
         self.members: dict[str, Member] = {}
+        self.attributes: dict[str, Checked] = {}
 
     def _new_type(self, schema: SchemaBase) -> GraphQLNullableType:
         def inputs() -> dict[str, GraphQLInputField]:
             return {
-                name: GraphQLInputField(member.type.graphql(schema, is_optional=member.has_default))
+                name: GraphQLInputField(
+                    member.type.graphql(schema, is_optional=member.has_default), description=member.description
+                )
                 for name, member in self.members.items()
             }
 
         def fields() -> dict[str, GraphQLField]:
-            return {name: GraphQLField(member.type.graphql(schema)) for name, member in self.members.items()}
+            return {
+                name: GraphQLField(member.type.graphql(schema), description=member.description)
+                for name, member in self.members.items()
+            }
 
         if self.is_input:
             return GraphQLInputObjectType(self.name_in(schema), inputs, description=self.description)
         return GraphQLObjectType(self.name_in(schema), fields, description=self.description)
 
     def read(self, value: object) -> object:
+        """GraphQL accepts null for all that has a default; where the annotation does not, the default applies."""
         assert isinstance(value, dict)
-        return self.class_(**with_nulls(self.members, keywords_of(self.members, value)))
+        return {
+            member.name: member.type.read(given)
+            for name, member in self.members.items()
+            if (given := value.get(name)) is not None
+            or not member.has_default
+            or (member.type.is_nullable and name in value)
+        }
 
     def output(self, compiler: Compiler, nodes: Sequence[FieldNode]) -> Output:
         type_ = self.nullable_type(compiler.schema)
@@ -274,20 +373,23 @@ class Dataclass(Named):
                 output = member.type.output(compiler, fields)
             shapes.append((key, len(selected), WHOLE_ROW, output.shape, member.type.is_nullable))
             selected.append((member.name, output))
+        values_of = self._reader({name for name, _ in selected})
 
         def prepare(value: object, run: Run | None) -> object:
             if value is None:
                 return None
-            if not isinstance(value, self.class_):
-                raise mismatch(value, f"a {self.class_.__name__}")
-            return tuple([output.prepare(getattr(value, name), run) for name, output in selected])
+            values = value if isinstance(value, dict) else values_of(value)  # a model around it has made the dict
+            return tuple([output.prepare(values.get(name), run) for name, output in selected])
 
         return Output(prepare, ObjectShape(shapes))
 
+    def _reader(self, selected: set[str]) -> Callable[[object], dict[str, object]]:
+        """From an instance to its valid fields, of which at least the selected ones."""
+        if not self.attributes:
+            dump = self.class_.__pydantic_serializer__.to_python
+            return lambda value: dump(value, include=selected, by_alias=False, warnings=False)
+        checks = [(name, checked.valid()) for name, checked in self.attributes.items()]
+        return lambda value: {name: valid(getattr(value, name)) for name, valid in checks}
+
     def inner(self) -> Iterable[PythonType]:
         return [member.type for member in self.members.values()]
-
-
-def with_nulls(members: Mapping[str, Member], keywords: dict[str, object]) -> dict[str, object]:
-    """Adds None for what a request has left out, and has no default."""
-    return {member.name: None for member in members.values() if not member.has_default} | keywords

@@ -10,20 +10,26 @@ A field here must therefore have a name that no ordinary addition wants: Issue.p
 
 from __future__ import annotations
 
+import logging
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.references import Relation as Reference
-from phantomdb.frontends.graphql.schema.comments import Tags
+from phantomdb.core.query.planning.known_fields import fields_of_collection, known_fields
+from phantomdb.frontends.graphql.schema import model
+from phantomdb.frontends.graphql.schema.comments import Tags, tags_of
 from phantomdb.frontends.graphql.schema.model import (
     RESERVED_ATTRIBUTES,
     ROWS_FIELDS,
     Entity,
     Junction,
     Relation,
+    TypeNames,
     junctions,
     reference_tags,
     stem,
@@ -32,9 +38,13 @@ from phantomdb.frontends.graphql.schema.names import Names, field_name
 from phantomdb.frontends.graphql.schema.records import add_objects
 from phantomdb.frontends.graphql.schema.routines import computed_names
 
+_WARNINGS_KEPT = 1000
+log = logging.getLogger("phantomdb.graphql")
+
 
 def add_fields(catalog: Catalog, database: str, entities: Mapping[int, Entity]) -> None:
     pairs = list(junctions(catalog, entities))
+    _warn_of_unused_names(entities, pairs)
     for near, far in pairs:
         if reference_tags(far).many_name:  # model.py has kept it free, and no function takes it
             _add_many_to_many(near, far, entities, _names(entities[near.target.id], ()))
@@ -48,6 +58,45 @@ def add_fields(catalog: Catalog, database: str, entities: Mapping[int, Entity]) 
     for near, far in pairs:
         if not reference_tags(far).many_name:
             _add_many_to_many(near, far, entities, names[near.target.id])
+
+
+def derives(catalog: Catalog, table: Table, name: str) -> bool:
+    """Whether a relation, function or object gives the table's rows the field that a column `name` would want."""
+    database = catalog.objects[catalog.schema_by_id(table.schema).database].name
+    found = model.entities(
+        catalog,
+        database,
+        lambda one: known_fields(fields_of_collection(one.enforced_validator, ())),
+        TypeNames(),
+        Names(),
+    )
+    if (entity := found.get(table.id)) is None:
+        return False
+    add_fields(catalog, database, found)
+    lists = [
+        one.name + ending for one in entity.relations.values() for ending in (ROWS_FIELDS if one.is_list else [""])
+    ]
+    functions = [own for number, own in computed_names(catalog, database, found) if number == table.id]
+    wanted = field_name(name)
+    if (attribute := entity.attributes.get(wanted)) is not None:
+        return attribute.record is not None
+    return wanted in lists or wanted in functions
+
+
+@lru_cache(maxsize=_WARNINGS_KEPT)
+def warn_once(message: str) -> None:
+    log.warning(message)
+
+
+def _warn_of_unused_names(entities: Mapping[int, Entity], pairs: Sequence[tuple[Reference, Reference]]) -> None:
+    used = {(far.table.id, far.name) for _, far in pairs}
+    for table in (entity.relation for entity in entities.values()):
+        for key in table.foreign_keys if isinstance(table, Table) else ():
+            if (name := tags_of(key.comment).many_name) and (table.id, key.name) not in used:
+                warn_once(
+                    f'GraphQL has no field for "@manyName {name}": "{table.name}" is no junction table, which needs '
+                    f"a UNIQUE constraint on the columns of {key.name} and of another foreign key together"
+                )
 
 
 def _names(entity: Entity, functions: Iterable[str]) -> Names:

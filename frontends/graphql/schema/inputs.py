@@ -146,9 +146,10 @@ class Inputs:
         """The enum of a type, or of its elements."""
         while type_.element is not None:
             type_ = type_.element
-        if type_.enumeration is None:
-            return None
-        number = type_.enumeration.id
+        return None if type_.enumeration is None else self.labels(type_.enumeration.id)
+
+    def labels(self, number: int) -> Labels | None:
+        """The enum of the enumerated type with this id; None: a label is no name in GraphQL."""
         if number not in self._enums:
             current = self._catalog.get(number)
             self._enums[number] = (

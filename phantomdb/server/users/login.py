@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 from starlette.requests import HTTPConnection
 
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.python_functions.results import require_finished
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.users.identity import Identity, LoginHook, user_of
@@ -72,9 +73,12 @@ class Login:
         def blocking() -> object:
             if context_name is None:
                 return call()
-            return self._with_context(lambda context: call(**{context_name: context}))
+            returned = self._with_context(lambda context: call(**{context_name: context}))
+            require_finished(returned, "the login hook")
+            return returned
 
-        return await asyncio.get_running_loop().run_in_executor(self._pool, copy_context().run, blocking)
+        answer = await asyncio.get_running_loop().run_in_executor(self._pool, copy_context().run, blocking)
+        return await answer if inspect.iscoroutine(answer) else answer  # an `async def` under a decorator
 
     def close(self) -> None:
         self._pool.shutdown(wait=False)

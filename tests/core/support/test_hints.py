@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime
-import enum
 import re
 import shutil
 import subprocess
@@ -19,10 +18,6 @@ from bson.errors import InvalidDocument
 import phantomdb
 from tests.support.cluster.servers import Server
 from tests.support.paths import ROOT
-
-
-class Color(enum.Enum):
-    RED = "red"
 
 
 @pytest.mark.parametrize(
@@ -92,7 +87,6 @@ def test_unfit_parameters_get_a_hint() -> None:
         for value, hint in (
             ({1}, "list() of it"),
             (Path("a"), "str() of it"),
-            (Color.RED, "its value"),
             (1j, "complex"),
         ):
             with pytest.raises(phantomdb.PhantomError, match=f"a parameter of type .*{re.escape(hint)}$"):

@@ -1,0 +1,168 @@
+"""Validation of values against their annotations, by pydantic.
+
+pydantic takes a tenth of a second to load. So only an App imports this module, or the registration of a function whose
+annotations say more than a type of SQL.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import typing
+from collections.abc import Callable, Iterator
+from functools import cache, cached_property
+from types import FunctionType, MethodType
+from typing import Annotated, Any, NewType
+from uuid import UUID
+
+import msgspec
+from pydantic import BaseModel, ConfigDict, PydanticUndefinedAnnotation, PydanticUserError, TypeAdapter, ValidationError
+from pydantic.fields import FieldInfo
+
+from phantomdb.core.errors.statements import InvalidDefinition
+from phantomdb.core.python_functions.annotations import MISSING, arguments_in, parts_of, says_more
+from phantomdb.core.python_functions.results import Problem, Unfit, as_timedeltas
+
+PROBLEMS_MAX = 20  # of one value; a long list may have one for each item
+_CODE = FunctionType, MethodType
+_CONFIG = ConfigDict(arbitrary_types_allowed=True)
+_CONSTRAINTS = "gt ge lt le multiple_of min_length max_length pattern max_digits decimal_places expected".split()
+_BY_FORMAT: dict[str, object] = {  # JSON Schema's formats, and then its types
+    "date": datetime.date,
+    "time": datetime.time,
+    "date-time": Annotated[datetime.datetime, "timestamptz"],
+    "duration": datetime.timedelta,
+    "uuid": UUID,
+    "string": str,
+    "integer": int,
+    "number": float,
+    "boolean": bool,
+}
+
+
+def field_of(annotation: object, default: object = MISSING) -> FieldInfo:
+    """A parameter or attribute as pydantic sees it. A `Field()` may stand in the annotation or be the default."""
+    untyped: Any = annotation
+    if isinstance(default, dataclasses.Field) and isinstance(default.default, FieldInfo):
+        default = default.default
+    if default is MISSING:
+        return FieldInfo.from_annotation(untyped)
+    return FieldInfo.from_annotated_attribute(untyped, default)
+
+
+def is_model(class_: object) -> bool:
+    """Whether instances are validated as they are made: those of a model, or of a dataclass of pydantic."""
+    return isinstance(class_, type) and "__pydantic_validator__" in vars(class_)
+
+
+def fields_of(class_: Any) -> dict[str, FieldInfo]:
+    """The fields of a model or dataclass, with its InitVars. May raise InvalidDefinition."""
+    if issubclass(class_, BaseModel):
+        Validator(FieldInfo.from_annotation(class_), class_.__name__)  # resolves its forward references
+        return dict(class_.model_fields)
+    hints = hints_of(class_, class_.__name__)
+    return {
+        name: field_of(hints[name], field)
+        for name, field in class_.__dataclass_fields__.items()
+        if field in dataclasses.fields(class_) or isinstance(hints[name], dataclasses.InitVar)
+    }
+
+
+def hints_of(target: object, name: str) -> dict[str, object]:
+    """The annotations of a function or class. May raise InvalidDefinition."""
+    try:
+        return typing.get_type_hints(target, include_extras=True)
+    except (NameError, AttributeError, SyntaxError, TypeError) as error:
+        raise InvalidDefinition(
+            f"the annotations of {name} cannot be read: {error}; define their classes first, at the top of a module"
+        ) from None
+
+
+def plain_annotation(annotation: Any) -> object | None:
+    """The ordinary class that stands for one of pydantic's in a schema: str for EmailStr, date for PastDate."""
+    if not hasattr(annotation, "__get_pydantic_core_schema__"):
+        return None
+    try:
+        schema = TypeAdapter(annotation).json_schema()
+    except PydanticUserError:
+        return None
+    if getattr(annotation, "__name__", "") == "NaiveDatetime":  # JSON Schema has one format for both kinds
+        return Annotated[datetime.datetime, "timestamp"]
+    return _BY_FORMAT.get(schema.get("format", "")) or _BY_FORMAT.get(str(schema.get("type")))
+
+
+class Validator:
+    """The rules of one annotated value. Raises InvalidDefinition, which says `where` the annotation is."""
+
+    def __init__(self, field: FieldInfo, where: str) -> None:
+        self.field, self.annotation = field, field.rebuild_annotation()
+        if any(isinstance(part, msgspec.Meta) for part in parts_of(self.annotation)):
+            raise InvalidDefinition(f"{where}: nothing would check msgspec's Meta; write pydantic's Field")
+        wrapped: Any = NewType("Value", self.annotation)  # behind it, a dataclass takes the configuration too
+        try:
+            self._adapter: TypeAdapter[Any] = TypeAdapter(wrapped, config=_CONFIG)
+            self._adapter.rebuild()
+        except (PydanticUserError, PydanticUndefinedAnnotation) as error:
+            raise InvalidDefinition(f"{where}: {error.message}") from None
+        self._validate = self._adapter.validator.validate_python
+        self._takes_timedelta = datetime.timedelta in arguments_in(self.annotation)
+        self.says_more = says_more(self.annotation)
+
+    def valid(self, value: object) -> Any:
+        """The value, converted to the annotated class. Raises Unfit, and what a validator raises besides ValueError."""
+        try:
+            return self._validate(as_timedeltas(value) if self._takes_timedelta else value, by_name=True)
+        except ValidationError as error:
+            found = error.errors(include_url=False, include_context=False, include_input=False)[:PROBLEMS_MAX]
+        raise Unfit([Problem(one["loc"], one["msg"].removeprefix("Value error, "), one["type"]) for one in found])
+
+    def dumped(self, value: object, *, as_json: bool = False) -> Any:
+        """A valid value after its serializers, with dicts in place of models and dataclasses."""
+        return self._adapter.dump_python(value, mode="json" if as_json else "python", by_alias=as_json, warnings=False)
+
+    def default(self) -> object:
+        return self.field.get_default(call_default_factory=True)
+
+    @cached_property
+    def code(self) -> tuple[Callable[..., object], ...]:
+        """The program's own validators, for a version."""
+        functions = (item for _, item in _items_of(self._adapter.core_schema) if isinstance(item, _CODE))
+        return tuple([one for one in functions if not one.__module__.startswith("pydantic")])
+
+    @cached_property
+    def constraints(self) -> str:
+        """For a version."""
+        return repr([(key, item) for key, item in _items_of(self._adapter.core_schema) if key in _CONSTRAINTS])
+
+
+@cache
+def attribute_validators(class_: type) -> dict[str, Validator]:
+    """For the instances of a standard dataclass, which nothing has validated. pydantic could do that only by making
+    them again, and so would run `__post_init__` twice."""
+    fields = fields_of(class_).items()
+    return {name: Validator(field, f"{class_.__name__}: {name}") for name, field in fields if not field.init_var}
+
+
+def require_valid_attributes(value: Any) -> None:
+    """Raises Unfit unless the standard dataclasses in a value fit their annotations."""
+    if isinstance(value, list | tuple | dict):
+        for item in value.values() if isinstance(value, dict) else value:
+            require_valid_attributes(item)
+    elif hasattr(value, "__dataclass_fields__") and not is_model(value.__class__):
+        for name, validator in attribute_validators(value.__class__).items():
+            try:
+                require_valid_attributes(validator.valid(getattr(value, name)))
+            except Unfit as unfit:
+                raise unfit.within(name) from None
+
+
+def _items_of(schema: object, key: object = None) -> Iterator[tuple[object, Any]]:
+    """The leaves of one of pydantic's schemas, each with its key."""
+    if isinstance(schema, dict):
+        for name, item in schema.items():
+            yield from () if name == "metadata" else _items_of(item, name)
+    elif isinstance(schema, list | tuple):
+        for item in schema:
+            yield from _items_of(item, key)
+    else:
+        yield key, schema

@@ -1,0 +1,87 @@
+"""What a field in Python is called with: arguments and columns, validated against their annotations."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING, NamedTuple
+
+from graphql import GraphQLError
+
+from phantomdb.core.python_functions.results import Problem, Unfit, unshared
+from phantomdb.core.values import JSON_NULL
+from phantomdb.frontends.graphql.errors import BAD_USER_INPUT
+from phantomdb.frontends.graphql.python.types import ListOf, Member, PythonType, Record, without_null
+from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE
+
+if TYPE_CHECKING:
+    from phantomdb.core.python_functions.validation import Validator
+
+
+class Argument(NamedTuple):
+    """`shown`: the default that the schema has, or None. `fills_default`: the default in Python's signature is a
+    `Field()`, which the function must not get."""
+
+    member: Member
+    validator: Validator
+    shown: object = None
+    fills_default: bool = False
+
+
+def keywords_of(arguments: Mapping[str, Argument], given: Mapping[str, object]) -> dict[str, object]:
+    """The arguments by their names in Python. Raises a GraphQLError that names each field which does not fit."""
+    keywords: dict[str, object] = {}
+    problems: list[Problem] = []
+    for name, (member, validator, _, fills_default) in arguments.items():
+        value = given.get(name)
+        if value is None and member.has_default and not (member.type.is_nullable and name in given):
+            if fills_default:
+                keywords[member.name] = validator.default()
+            continue
+        try:
+            keywords[member.name] = validator.valid(member.type.read(value))
+        except Unfit as unfit:
+            problems += [one._replace(path=(name, *_in_graphql(member.type, one.path))) for one in unfit.problems]
+    if problems:
+        raise GraphQLError(
+            str(Unfit(problems)),
+            extensions={
+                "code": BAD_USER_INPUT,
+                "fields": list(dict.fromkeys(one.field for one in problems)),
+                "problems": [{"path": list(one.path), "message": one.message, "type": one.type} for one in problems],
+            },
+        )
+    return keywords
+
+
+def _in_graphql(type_: PythonType | None, path: tuple[str | int, ...]) -> Iterator[str | int]:
+    """A path of pydantic's, with the names that the client has written."""
+    for step in path:
+        inner, type_ = type_ and without_null(type_), None
+        if isinstance(inner, ListOf):
+            type_ = inner.element
+        elif isinstance(inner, Record):
+            found = ((name, member.type) for name, member in inner.members.items() if member.name == step)
+            step, type_ = next(found, (step, None))
+        yield step
+
+
+class Column(NamedTuple):
+    """A parameter that gets a value of the row. `where`: the names of its function and itself."""
+
+    attribute: str
+    validator: Validator
+    where: str
+
+    def read(self, value: object) -> object:
+        """`value`: as a result of SQL has it. NULL gives the default, unless the annotation allows None."""
+        if value is JSON_NULL:
+            value = None
+        try:
+            return self.validator.valid(unshared(value) if type(value) in (dict, list) else value)
+        except Unfit as unfit:
+            if value is None and not self.validator.field.is_required():
+                return self.validator.default()
+            problem = "it is null, so the annotation needs `| None`" if value is None else unfit
+            raise GraphQLError(
+                f"{self.where}: the column does not fit the annotation: {problem}", extensions={"code": OTHER_TYPE}
+            ) from None
