@@ -81,7 +81,7 @@ class History(HistoryFields):
             return
         key = (
             self.source(session, backend, statement.language),
-            (UNREAD if statement.error in UNREADABLE else statement.text),
+            shown_text(statement) if statement.error else statement.text,
         )
         duration_s = statement.duration_s
         with self._mutex:
@@ -171,6 +171,17 @@ class History(HistoryFields):
                 self._traffic.pop(key, None)
 
 
+def shown_text(statement: Statement) -> str:
+    """Its text, without the values that texts.normalized() cannot tell from names after this error."""
+    if statement.error in UNREADABLE:
+        return UNREAD
+    if statement.error == "undefined_column" and statement.language == "sql":
+        from phantomdb.core.activity import texts
+
+        return texts.without_quoted_names(statement.text)
+    return statement.text
+
+
 def _log(statement: Statement, session: Watched, backend: Origin) -> None:
     import logging
 
@@ -179,7 +190,7 @@ def _log(statement: Statement, session: Watched, backend: Origin) -> None:
         return
     from phantomdb.core.activity import texts
 
-    text = texts.normalized(statement.language, statement.text)
+    text = texts.normalized(statement.language, shown_text(statement))
     facts: dict[str, object] = {
         "status": statement.error or "ok",
         "time_ms": round(statement.duration_s * 1000, 3),

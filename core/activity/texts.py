@@ -27,6 +27,7 @@ _TOKENS = {
     ),
 }
 _VALUE = "\0"
+_QUOTED_NAME = re.compile(r'"[^"]*"')
 _SIGN = re.compile(r"([=<>(\[,] ?)-(?=\0)")
 _LIST = re.compile(r"(\bIN ?\(\0)(?: ?, ?\0)+", re.IGNORECASE)
 _ROWS = re.compile(r"(\(\0(?: ?, ?\0)*\))(?: ?, ?\1)+")
@@ -52,6 +53,11 @@ def normalized(language: str, text: str) -> str:
         text = _ROWS.sub(r"\1", _LIST.sub(r"\1", text))
     first, *others = text.split(_VALUE)
     return (first + "".join([f"${number}{rest}" for number, rest in enumerate(others, 1)])).strip(" ;")
+
+
+def without_quoted_names(text: str) -> str:
+    """For SQL that names an unknown column, which is what becomes of a value that is put in double quotes."""
+    return _QUOTED_NAME.sub("?", normalized("sql", text))
 
 
 def query_id(text: str) -> int:

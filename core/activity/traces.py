@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from opentelemetry import propagate, trace
 
-from phantomdb.core.activity.history import UNREADABLE
+from phantomdb.core.activity.history import UNREADABLE, shown_text
 from phantomdb.core.activity.texts import normalized
 from phantomdb.core.version import __version__
 
@@ -39,7 +39,7 @@ class Spans:
                 }
             )
             if statement.error not in UNREADABLE:
-                text = normalized(statement.language, statement.text)
+                text = normalized(statement.language, shown_text(statement))
                 span.set_attribute("db.query.text", text)
                 if word := _FIRST_WORD.match(text):
                     span.update_name(word[0].upper() if statement.language == "sql" else word[0])

@@ -83,7 +83,7 @@ def test_the_log_has_codes_and_no_values(
     db.sql("SELECT 'secret'")
     db.graphql('mutation { insertNote(rows: {id: 1, body: "secret"}) { id } }')
     db.graphql("{ secret")
-    for text in ("SELECT 'secret'::integer", "SELECT it is secret here"):
+    for text in ("SELECT 'secret'::integer", "SELECT it is secret here", 'SELECT 1 WHERE 2 = "secret"'):
         with pytest.raises(PhantomError):
             db.sql(text)
     db.sql("ALTER TABLE note ADD title text DEFAULT 'secret'; GRANT SELECT ON note TO PUBLIC")
@@ -99,6 +99,7 @@ def test_the_log_has_codes_and_no_values(
         ("statement failed", "graphql", "GRAPHQL_PARSE_FAILED"),
         ("statement failed", "sql", "invalid_text_representation"),
         ("statement failed", "sql", "syntax_error"),
+        ("statement failed", "sql", "undefined_column"),
         ("definition changed", "sql", "ok"),
         ("rights changed", "sql", "ok"),
         ("rights changed", "sql", "ok"),
