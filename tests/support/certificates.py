@@ -9,7 +9,7 @@ from pathlib import Path
 from tests.support.needs import need
 
 
-def certificate_in(folder: Path, *more: str) -> tuple[Path, Path]:
+def certificate_in(folder: Path, *more: str, is_rsa: bool = False) -> tuple[Path, Path]:
     """(certificate, its key), for this machine; `more`: arguments of openssl."""
     need("openssl")
     program = shutil.which("openssl")
@@ -20,9 +20,7 @@ def certificate_in(folder: Path, *more: str) -> tuple[Path, Path]:
             "req",
             "-x509",
             "-newkey",
-            "ec",
-            "-pkeyopt",
-            "ec_paramgen_curve:prime256v1",
+            *(["rsa:2048"] if is_rsa else ["ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"]),
             "-days",
             "2",
             "-subj",

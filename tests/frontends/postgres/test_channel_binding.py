@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import hashlib
 import shutil
+import ssl
 from pathlib import Path
 
 import psycopg
@@ -32,6 +34,24 @@ def test_a_login_is_bound_to_the_certificate(db: phantomdb.Database, tmp_path: P
             assert user_of(port, **BOUND | {"channel_binding": mode}) == "app"
         if psycopg.pq.version() >= 170000:
             assert user_of(port, **BOUND, sslnegotiation="direct") == "app"
+
+
+@pytest.mark.parametrize(
+    ("signature", "digest"),
+    [
+        ("-sha224", "sha224"),
+        ("-sha3-256", "sha3_256"),
+        ("-sha1 -sigopt rsa_padding_mode:pss", "sha256"),
+        ("-sha256 -sigopt rsa_padding_mode:pss", "sha256"),
+        ("-sha384 -sigopt rsa_padding_mode:pss", "sha384"),
+    ],
+)
+def test_the_binding_has_the_hash_of_any_signature(db, tmp_path: Path, signature: str, digest: str) -> None:
+    files = certificate_in(tmp_path, "-nodes", *signature.split(), is_rsa=True)
+    certificate = ssl.PEM_cert_to_DER_cert(files[0].read_text())
+    assert certificates.end_point(files[0].read_bytes()) == hashlib.new(digest, certificate).digest()
+    with served(db, tls=certificates.tls_context(*files)) as port:
+        assert user_of(port, **BOUND) == "app"
 
 
 def test_a_client_that_has_seen_another_certificate_is_refused(
