@@ -12,6 +12,7 @@ from phantomdb.core.backups.backlog import copy_with_backlog
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.options import Options
 from phantomdb.core.storage.building import new_store
+from phantomdb.core.storage.limits import FORMAT_REPLICATED
 from phantomdb.core.storage.sharding.rules import TABLES
 
 if TYPE_CHECKING:
@@ -35,4 +36,5 @@ def copy_rows(store: LocalStore, files: FileSystem, target: str, as_of_ts: int |
         KeySpace(store.engine, TABLES[0]).snapshot_at(as_of_ts or 0) as held,
         new_store(target, options.with_values(stored.known)) as copy,
     ):
+        copy.raise_format(store.format if store.format > FORMAT_REPLICATED else 0)
         copy_with_backlog(store, held.timestamp, {*range(256)} - {*OF_THE_CLUSTER}, copy)

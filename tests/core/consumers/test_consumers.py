@@ -227,7 +227,8 @@ def test_on_a_full_disk_a_consumer_moves_past_the_last_commit(
     with db.changes(["item"], consumer="mailer") as batches:
         db.sql("DROP TABLE other")
         monkeypatch.setattr(type(db.store), "is_disk_full", True)
-        assert (batch := batches.next(0)).timestamp == db.timestamp
+        batch = batches.next(0)
+        assert batch.timestamp == db.timestamp
         batch.ack()
         assert batches.next(0) is None  # an acknowledgement is a commit, too, but must not call for the next
 

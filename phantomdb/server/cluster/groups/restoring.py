@@ -79,7 +79,7 @@ class Restoring:
                 "the backup's database asks for keys, and this cluster has none: add one by `phantomdb keys add`, or "
                 "copy the backup's keys.json into a node's folder, and name a key in the URL"
             )
-        if backup.store.format >= FORMAT_OF_LARGE_VALUES > database.store.allowed_format():
+        if backup.store.format >= max(FORMAT_OF_LARGE_VALUES, database.store.allowed_format() + 1):
             raise InvalidArgument(
                 "the older version cannot read the rows of this backup: upgrade all nodes, then run phantomdb cluster "
                 "finalize"
