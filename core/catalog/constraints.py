@@ -45,6 +45,7 @@ from phantomdb.core.errors.statements import (
     DependentObjects,
     DuplicateColumn,
     DuplicateObject,
+    FeatureNotSupported,
     InvalidColumnReference,
     InvalidDefinition,
     InvalidForeignKey,
@@ -274,6 +275,8 @@ def _add_check(catalog: Catalog, table: Table, definition: CheckDefinition) -> C
 def _add_foreign_key(catalog: Catalog, table: Table, definition: ForeignKeyDefinition) -> Change:
     target = catalog.table(definition.target) if definition.target != SELF else table
     require_same_life(catalog, table, target)
+    if any(index.ttl_s is not None for index in target.indexes):
+        refuse_expiring_parent(target)
     columns = columns_named(table, definition.columns, "foreign key constraint", may_repeat=True)
     if definition.target_columns:
         target_columns = columns_named(target, definition.target_columns, "foreign key constraint")
@@ -393,7 +396,7 @@ def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> C
             raise InvalidDefinition("only a JSON column has paths", table=of.name)
     if definition.predicate and definition.predicate.bound.type.kind is not Kind.BOOL:
         raise DatatypeMismatch("argument of WHERE must be type boolean", table=of.name)
-    _check_expiry(of, definition.columns, definition.ttl_s)
+    _check_expiry(catalog, of, definition.columns, definition.ttl_s)
     is_exclusion = bool(definition.columns[0].exclusion)
     named = names.index_columns(of, [*definition.columns, *map(IndexColumn, definition.included)], catalog)
     name = names.checked(definition.name or names.for_relation(catalog, of, named, "excl" if is_exclusion else "idx"))
@@ -421,7 +424,7 @@ def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> C
     return Change(catalog.with_object(of.with_index(index)), (BuildIndex(of.id, index.id),), index.id)
 
 
-def _check_expiry(table: Table, columns: Sequence[IndexColumn], ttl_s: float | None) -> None:
+def _check_expiry(catalog: Catalog, table: Table, columns: Sequence[IndexColumn], ttl_s: float | None) -> None:
     if ttl_s is None:
         return
     part, *others = columns
@@ -431,6 +434,17 @@ def _check_expiry(table: Table, columns: Sequence[IndexColumn], ttl_s: float | N
         raise InvalidDefinition("an index with a time to live has one column, a date or a timestamp", table=table.name)
     if not ttl_s >= 0:
         raise InvalidDefinition("the time to live must not be negative", table=table.name)
+    if catalog.referencing(table.id) or any(key.target == table.id for key in table.foreign_keys):
+        refuse_expiring_parent(table)
+
+
+def refuse_expiring_parent(table: Table) -> None:
+    """Rows expire without a statement, so no action of a foreign key could keep their children from being orphans."""
+    raise FeatureNotSupported(
+        f'rows of "{table.name}" cannot both expire and be referenced by a foreign key; declare the key NOT ENFORCED, '
+        "or remove old rows by DELETE",
+        table=table.name,
+    )
 
 
 def set_validity(catalog: Catalog, table: int, name: str, is_valid: bool) -> Catalog:
@@ -453,7 +467,7 @@ def set_expiry(catalog: Catalog, table: int, index: str, ttl_s: float | None) ->
         raise InvalidDefinition(f'rows do not expire by the primary key "{index}"; make an index for it', table=of.name)
     if ttl_s is not None and not definition.is_ordered:
         raise InvalidDefinition(f'rows expire only by an ordered index, which "{index}" is not', table=of.name)
-    _check_expiry(of, definition.columns, ttl_s)
+    _check_expiry(catalog, of, definition.columns, ttl_s)
     after = of.with_index(replace(definition, ttl_s=ttl_s))
     require_cappable(after)
     return catalog.with_object(after)

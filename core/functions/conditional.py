@@ -13,6 +13,7 @@ from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, FunctionKind, Like, Overload, register
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type
+from phantomdb.core.values.casts import fields_reader
 from phantomdb.core.values.ordering import sort_key
 
 T = TypeVar("T")
@@ -21,6 +22,13 @@ _NESTED_NULLIFS = 4
 
 def _coalesce(*values: T | None) -> T | None:
     return next((value for value in values if value is not None), None)
+
+
+def _null_fields(types: Sequence[Type]) -> Callable[[str | None], int]:
+    row = types[0].composite
+    assert row is not None
+    fields = fields_reader(row)
+    return lambda value: len(row.types) if value is None else sum(field is None for field in fields(value))
 
 
 def _nullif(types: Sequence[Type]) -> Callable[[object, object], object]:
@@ -149,6 +157,19 @@ register(
         is_strict=False,
         takes_types=True,
         summary="0, 1 or 2 if the first value is less, equal or greater; 3 if one is NULL",
+        is_internal=True,
+    )
+)
+register(
+    Overload(
+        "null fields",
+        FunctionKind.SCALAR,
+        (Like.ANY,),
+        INT,
+        _null_fields,
+        is_strict=False,
+        is_made_for_types=True,
+        summary="how many fields of a row are NULL; all, if the row is",
         is_internal=True,
     )
 )

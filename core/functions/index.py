@@ -99,6 +99,7 @@ NAMES: dict[str, set[str]] = {
         "greatest",
         "least",
         "no row address",
+        "null fields",
         "nullif",
         "num_nonnulls",
         "num_nulls",
@@ -375,6 +376,7 @@ NAMES: dict[str, set[str]] = {
         "gcd",
         "lcm",
         "min_scale",
+        "next double",
         "pi",
         "radians",
         "random",
@@ -659,9 +661,6 @@ NAMES: dict[str, set[str]] = {
         "uuidv4",
         "uuidv7",
     },
-    "functions.warnings": {
-        "with warning",
-    },
     "functions.windows": {
         "cume_dist",
         "dense_rank",
@@ -819,6 +818,7 @@ NAMES: dict[str, set[str]] = {
     },
     "query.functions.scores": {
         "<@>",
+        "bm25 row score",
         "bm25 score",
     },
     "query.functions.settings": {
@@ -1151,9 +1151,6 @@ NAMES: dict[str, set[str]] = {
         "tsvector_concat",
         "tsvector_to_array",
         "||",
-    },
-    "types.transaction_ids": {
-        "row checksum",
     },
     "types.unaccent": {
         "unaccent",

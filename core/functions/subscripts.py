@@ -7,12 +7,16 @@ with member({"a": 1}, {b,0}, 2)       {"a": 1, "b": [2]}     a number creates an
 
 from __future__ import annotations
 
-from phantomdb.core import context
 from phantomdb.core._ext.kernels.documents import inner
-from phantomdb.core.errors.statements import ArraySubscriptError, InvalidParameterValue, NullValueNotAllowed
+from phantomdb.core.errors.statements import (
+    ArraySubscriptError,
+    FeatureNotSupported,
+    InvalidParameterValue,
+    NullValueNotAllowed,
+)
 from phantomdb.core.functions.arrays import MAX_ITEMS, TEXTS
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.registry import Like, Volatility, scalar
+from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.values import INT, JSON
 from phantomdb.core.values.numbers import capped_int
 
@@ -32,8 +36,10 @@ def _with_slice(
         raise ArraySubscriptError("array subscript out of range")
     if len(part) < high - low + 1:
         raise ArraySubscriptError("source array too small")
-    if not items and low > 1 and (caller := context.caller()) is not None:
-        caller[0].warn("an array begins at 1 here, so it gets NULLs before the subscript that is assigned")
+    if not items and low > 1:  # PostgreSQL's array would begin at that subscript
+        raise FeatureNotSupported(
+            f"an array that begins at subscript {low} is not supported; assign from 1 on, or start with array_fill()"
+        )
     result = list(items or ())
     result += [None] * (high - len(result))
     result[low - 1 : high] = part[: high - low + 1]
@@ -75,7 +81,6 @@ scalar(
     _with_element,
     None,
     "array[n] = value",
-    volatility=Volatility.STABLE,  # its warning needs the session
     keeps_bounds=True,
     operation=Operation.SET_ELEMENT,
     is_strict=False,
@@ -89,7 +94,6 @@ scalar(
     _with_slice,
     None,
     "array[m:n] = array",
-    volatility=Volatility.STABLE,
     keeps_bounds=True,
     is_strict=False,
     is_internal=True,

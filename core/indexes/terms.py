@@ -17,6 +17,7 @@ A term that is not `exact` finds all rows that meet its condition and perhaps ot
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
@@ -277,16 +278,27 @@ def _column_term(
 
 
 def _field(side: plan.Expression, sources: Sources) -> plan.Column | None:
-    """The field that `side` is, or converts to another type of number: an index has all types of numbers in one
-    order."""
+    """The field that `side` is, or converts to another type of number without rounding: an index has all types of
+    numbers in one order."""
     inner = side.argument if isinstance(side, plan.Cast) else side
-    if (
-        isinstance(inner, plan.Column)
-        and isinstance(sources.get(inner.id), plan.FieldSource)
-        and (inner.type == side.type or (inner.type.is_number and side.type.is_number))
-    ):
-        return inner
-    return None
+    if not (isinstance(inner, plan.Column) and isinstance(sources.get(inner.id), plan.FieldSource)):
+        return None
+    own, target = inner.type, side.type
+    is_whole = own.kind is Kind.INT and target.is_primitive and target.kind in (Kind.INT, Kind.DECIMAL)
+    return inner if is_whole or own == target or (own.is_number and _keeps_values(own, target)) else None
+
+
+def _rounded_range(
+    condition: plan.Expression, field: plan.Expression, operator: str, value: plan.Expression, sources: Sources
+) -> Iterator[KeyTerm]:
+    """The terms of a field of exact numbers that is compared as a double, as in `count > ?` with a float. The bounds
+    are the neighbouring doubles, since all numbers that round to the value lie between those."""
+    if not isinstance(field, plan.Column) or not isinstance(sources[field.id], plan.FieldSource):
+        return
+    for bound_operator, towards in ((">=", -math.inf), ("<=", math.inf)):
+        if operator[0] in ("=", bound_operator[0]) and not isinstance(value, Choice):
+            bound = plan.Call(DOUBLE, "next double", (value, plan.Literal(DOUBLE, towards)))
+            yield _column_term(condition, field, bound_operator, bound, sources)
 
 
 def _comparison(
@@ -315,6 +327,8 @@ def _comparison(
         return
     if isinstance(side, plan.Cast) and (side.argument.type.kind, side.type) in _LOCAL_TIMES:
         yield from _local_range(condition, side.argument, operator, value, sources)
+    if isinstance(side, plan.Cast) and side.type == DOUBLE and side.argument.type.kind in (Kind.INT, Kind.DECIMAL):
+        yield from _rounded_range(condition, side.argument, operator, value, sources)
     column = column_of(side)
     if column is not None and not have_same_keys(column.type, side.type):  # such as under another collation
         column = None

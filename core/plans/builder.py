@@ -392,7 +392,7 @@ class Builder:
                 column=name,
             )
         if expression.type.name == coercion.FROM_ZERO and target.element is not None:
-            expression = self.with_warning(expression, coercion.LOST_BOUND)
+            raise FeatureNotSupported(coercion.LOST_BOUND, position=position)
         expression = self.styled_for(expression, target)
         if target.name in NARROW and (narrowed := self._narrowed(expression, target)) is not None:
             return narrowed
@@ -492,10 +492,6 @@ class Builder:
 
         shown = [prepared(self, item) for item in operands] if writes_json(resolved) else operands
         return (operands, resolved) if shown == operands else self._resolved(name, shown, None)
-
-    def with_warning(self, value: plan.Expression, text: str) -> plan.Expression:
-        """The value, whose computation warns. Stored definitions do not, since earlier releases could not read them."""
-        return plan.Call(value.type, "with warning", (value, plan.Literal(TEXT, text))) if self.is_kept else value
 
     def styled_for(self, value: plan.Expression, target: Type) -> plan.Expression:
         """styled(), if a cast to `target` writes the value as a text."""

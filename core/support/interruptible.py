@@ -4,6 +4,7 @@
     helper         runs function()       <--- stop()
 
 Python runs signal handlers in the main thread only, so only that thread uses a helper. It costs 0.03 ms.
+Short calls of DuckDB need it, too: DuckDB calls back into Python, and swallows what a handler raises there.
 nesting.py uses helpers for their empty stacks.
 """
 
@@ -69,12 +70,20 @@ def call(function: Callable[[], T], stop: Callable[[], None]) -> T:
     return in_helper(function, stop)
 
 
+def complete(function: Callable[[], T]) -> T:
+    """call() of a short function, which runs to its end before a handler's error is raised."""
+    return call(function, lambda: None)
+
+
 def in_helper(function: Callable[[], T], stop: Callable[[], None]) -> T:
     """call(), but in a helper whichever thread calls it. RuntimeError: the system gives no thread."""
     task = _Task(function)
     helper = _idle.pop() if _idle else _Helper()
-    helper.tasks.put(task)
     raised: BaseException | None = None
+    try:
+        helper.tasks.put(task)  # this wakes the helper, so the main thread often pauses here, and then meets a signal
+    except BaseException as error:  # noqa: BLE001 - as below
+        raised = error
     while not task.is_over:
         try:
             if raised is not None:

@@ -1,28 +1,19 @@
-"""xid8, the type in which programs keep what pg_current_xact_id() gives, and xid, that of a row's `xmin`.
+"""The types of transaction ids: xid8, in which programs keep what pg_current_xact_id() gives, and the shorter xid.
 
 That function has been released with the result bigint, so integers convert to xid8 implicitly.
-
-A transaction has no number before it commits, but `RETURNING xmin` needs the value earlier. So `xmin` is a checksum of
-the row. That serves optimistic locking, which only asks whether the row is still as it was read.
 """
 
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Sequence
-from decimal import Decimal
-
-import mmh3
 
 from phantomdb.core._ext.kernels.numerics import read_int
 from phantomdb.core.errors.statements import NumericValueOutOfRange
-from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.types import Cast, Context, DataType, Kind, Type
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import BIGINT, INT
 
 _BINARY, _SHORT = struct.Struct(">q"), struct.Struct(">I")
-_FIRST_NORMAL, _LARGEST = 3, (1 << 31) - 1  # of a checksum; mappers read it as an integer
 
 
 def _checked(number: int) -> int:
@@ -81,41 +72,4 @@ class TransactionId(DataType):
         return Cast(Context.IMPLICIT, _short) if source in (INT, BIGINT) else None
 
 
-XID = TransactionId.declare()
-
-
-def _without_scale(value: object) -> object:
-    """The vector executor may give a numeric more zeros at its end than it was stored with."""
-    if isinstance(value, list):
-        return list(map(_without_scale, value))
-    return Decimal(text.rstrip("0")) if isinstance(value, Decimal) and "." in (text := f"{value:f}") else value
-
-
-def _checksum(types: Sequence[Type]) -> Callable[..., int]:
-    """It is computed of the binary format, which no setting of the session changes."""
-    writers = [type_.data_type.send for type_ in types]
-
-    def checksum(*values: object) -> int:
-        hasher = mmh3.mmh3_x64_128()
-        for value, send in zip(values, writers, strict=True):
-            data = b"" if value is None else send(_without_scale(value), "utf-8")
-            hasher.update(_BINARY.pack(-1 if value is None else len(data)))
-            hasher.update(data)
-        return hasher.uintdigest() % (_LARGEST - _FIRST_NORMAL) + _FIRST_NORMAL
-
-    return checksum
-
-
-scalar(
-    "row checksum",
-    (Like.ANY,),
-    XID,
-    _checksum,
-    None,
-    "xmin",
-    is_variadic=True,
-    is_strict=False,
-    is_made_for_types=True,
-    is_internal=True,
-    shown_as="xmin",
-)
+TransactionId.declare()

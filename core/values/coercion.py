@@ -311,7 +311,7 @@ def _decimal(precision: int, scale: int) -> Type:
 
 # The name of an array type that counts from 0, as TG_ARGV does. Values are plain lists, so the type carries the bound.
 FROM_ZERO = "from zero"
-LOST_BOUND = "an array that begins at 0, such as TG_ARGV, begins at 1 once it is stored or returned; write TG_ARGV[0:]"
+LOST_BOUND = "an array that begins at 0, such as TG_ARGV, cannot be stored or returned; write TG_ARGV[0:]"
 
 
 def with_bounds_of(given: Type, declared: Type) -> Type:

@@ -405,7 +405,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
             if kind in CHANGES and parse.change_at_cursor(statement.node) is not None:
                 from phantomdb.frontends.sql.utility import cursors
 
-                return cursors.note_missed_row(self, self.run(*cursors.at_current(self, statement, parameters)))
+                result = self.run(*cursors.at_current(self, statement, parameters))
+                return cursors.settled(self, cursors.cursor_and_table(statement)[0], statement, result)
             if kind == "SelectStmt" or kind in CHANGES:
 
                 def work(bound: BoundStatement) -> Result:

@@ -44,6 +44,7 @@ if TYPE_CHECKING:
 
 STRUCTURE = "bm25"
 SCORE = "bm25 score"  # `<@>` once its index is known: (text, query, table, index, number of the column[, as of])
+ROW_SCORE = "bm25 row score"  # the same where rows are hidden: it uses no statistics, which would tell of them
 LISTED_SHARE = 0.03  # of the rows, assumed to be in the lists of a search
 POSTING_COST = 0.05  # of scoring one of them, in rows read in key order
 _LARGEST = {"k1": 1000.0, "b": 1.0}
@@ -68,8 +69,8 @@ class Parts(list[Part]):
             name = plan.Literal(REGCONFIG, self.configuration.name)
             self += [Part(Builder().call("to_tsvector", [name, part.expression]), VECTORS) for part in texts]
 
-    def field(self, reader: EntryReader, keys: OrderedKeys, number: int) -> Field:
-        return Field(reader, keys.prefix_of((number,)), self.k1, self.b)
+    def field(self, reader: EntryReader, keys: OrderedKeys, number: int, score: str = SCORE) -> Field:
+        return Field(reader, keys.prefix_of((number,)), self.k1, self.b, uses_statistics=score == SCORE)
 
     def terms(self, field: Field, query: str) -> dict[bytes, ScoredTerm]:
         """By their lexemes. One that the query repeats counts once."""
@@ -140,20 +141,20 @@ class Bm25(LexemeMethod):
         text, query, _, named, number = value.arguments[:5]
         if named != plan.Literal(BIGINT, index.id) or not (is_stored(text, sources) and is_fixed(query, sources)):
             return None
-        return Condition(cast("int", cast("plan.Literal", number).value), SCORE, (query,), value)
+        return Condition(cast("int", cast("plan.Literal", number).value), value.name, (query,), value)
 
     def ranking_cost(self, row_count: float, conditions: Sequence[Condition]) -> float:
         return SEARCH_COST + row_count * LISTED_SHARE * POSTING_COST
 
     def count(self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], order: Search) -> None:
         own = cast("Parts", parts)
-        own.terms(own.field(reader, keys, order.condition.part), order.values[0])
+        own.terms(own.field(reader, keys, order.condition.part, order.condition.operator), order.values[0])
 
     def ranked(
         self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], order: Search, searches: Sequence[Search]
     ) -> Ranking:
         own, number = cast("Parts", parts), order.condition.part
-        field = own.field(reader, keys, number)
+        field = own.field(reader, keys, number, order.condition.operator)
         terms = list(own.terms(field, order.values[0]).values())
         among = _matching(reader, keys, own, searches, {number: field})
         if among is None:

@@ -27,6 +27,7 @@ from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.indexes.method import IndexMethod, Part, Ranking, Search
 from phantomdb.core.indexes.registry import register_index_method
 from phantomdb.core.indexes.text.analyzers import ANALYZERS, TEXT_LANGUAGES, analyzer, shortened
+from phantomdb.core.indexes.text.bm25 import SCORE
 from phantomdb.core.indexes.text.search import Field
 from phantomdb.core.indexes.text.selections import Fields, Selection, Word, best_first, terms_of
 from phantomdb.core.text_search import configurations
@@ -171,23 +172,26 @@ class DocumentTexts(IndexMethod):
         return None
 
     def count(self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], order: Search) -> None:
-        terms_of(fields_of(reader, keys), _read_order(order.values[0])[0])
+        terms_of(fields_of(reader, keys, order.condition.operator), _read_order(order.values[0])[0])
 
     def ranked(
         self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], order: Search, searches: Sequence[Search]
     ) -> Ranking:
         """The value of `order` has the words to score by, and a selection."""
-        return Ranking(best_first(fields_of(reader, keys), *_read_order(order.values[0])), None)
+        fields = fields_of(reader, keys, order.condition.operator)
+        return Ranking(best_first(fields, *_read_order(order.values[0])), None)
 
 
-def fields_of(reader: EntryReader, keys: OrderedKeys) -> Fields:
+def fields_of(reader: EntryReader, keys: OrderedKeys, score: str) -> Fields:
     """The lists of an index of this method. Each use is a chance to cancel a search for many words."""
     known: dict[str, Field] = {}
 
     def field(path: str) -> Field:
         if reader.check is not None:
             reader.check()
-        return known.get(path) or known.setdefault(path, Field(reader, keys.prefix_of([path])))
+        if path not in known:
+            known[path] = Field(reader, keys.prefix_of([path]), uses_statistics=score == SCORE)
+        return known[path]
 
     return field
 

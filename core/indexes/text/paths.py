@@ -24,25 +24,26 @@ if TYPE_CHECKING:
     from phantomdb.core.indexes.sharding.asking import InGroups
     from phantomdb.core.indexes.text.search import Field
 
-_ORDER = Condition(0, bm25.SCORE, (plan.Literal(BYTES, None),), plan.FALSE)
-
 
 class TextLists:
-    """The lists of an index, as one search sees them. Each group of a sharded collection searches its own."""
+    """The lists of an index, as one search sees them. Each group of a sharded collection searches its own.
+    `has_policies`: some rows may be hidden from the reader, so they must not count for scores."""
 
-    def __init__(self, reader: EntryReader, layout: IndexLayout, table: Table) -> None:
+    def __init__(self, reader: EntryReader, layout: IndexLayout, table: Table, has_policies: bool) -> None:
+        self._score = score = bm25.ROW_SCORE if has_policies else bm25.SCORE
         self._reader, self._keys, index = reader, layout.keys, layout.index
         self._groups: InGroups | None = None
         self._field: Callable[[str], Field]
         if index.structure == bm25.STRUCTURE:
             parts = bm25.METHOD.parts(index, table)
             names = [table.column_by_id(part.column or 0).name for part in index.columns]
-            self._field = {name: parts.field(reader, layout.keys, at) for at, name in enumerate(names)}.__getitem__
+            fields = {name: parts.field(reader, layout.keys, at, score) for at, name in enumerate(names)}
+            self._field = fields.__getitem__
             analyzer = f"postgresql.{parts.configuration.name}"
             field = TextField(analyzer, analyzer)
             self.mapping = TextMapping(field, dict.fromkeys(names, field))
             return
-        self.mapping, self._field = mapping_of(index), fields_of(reader, layout.keys)
+        self.mapping, self._field = mapping_of(index), fields_of(reader, layout.keys, score)
         if table.spread_by:
             from phantomdb.core.indexes.sharding import asking
 
@@ -62,18 +63,18 @@ class TextLists:
         """(minus score, row key) of the selected rows, the best for the words first."""
         if self._groups is None:
             return best_first(self._field, words, selection)
-        return self._groups.ranked(self._reader, self._keys, (), _order(words, selection), ()).rows
+        return self._groups.ranked(self._reader, self._keys, (), self._order(words, selection), ()).rows
 
     def count(self, selection: Selection) -> int:
         return len(selection.rows(self._field)) if self._groups is None else sum(1 for _ in self.ranked((), selection))
 
     def terms(self, words: Sequence[Word]) -> dict[Word, ScoredTerm]:
         """Returns the term of each word, for scoring a document as ranked() does."""
-        sums = None if self._groups is None else self._groups.counts(self._reader, self._keys, _order(words, AnyOf([])))
+        sums = self._groups and self._groups.counts(self._reader, self._keys, self._order(words, AnyOf([])))
         if sums is None:
             return dict(zip(words, terms_of(self._field, words), strict=True))
         return {word: self._field(word.path).counted_term(sums, word.lexeme, word.boost) for word in words}
 
-
-def _order(words: Sequence[Word], selection: Selection) -> Search:
-    return Search(_ORDER, [msgpack.encode((words, selection))])
+    def _order(self, words: Sequence[Word], selection: Selection) -> Search:
+        condition = Condition(0, self._score, (plan.Literal(BYTES, None),), plan.FALSE)
+        return Search(condition, [msgpack.encode((words, selection))])

@@ -26,17 +26,23 @@ if TYPE_CHECKING:
     from phantomdb.core.indexes.sharding.messages import Counts
 
 K1, B = 1.2, 0.75  # the usual parameters of BM25
+# What a score that may tell nothing of other rows takes for their counts: texts with a lexeme, texts, and their words.
+_ASSUMED_COUNTS = 1, 3, 150
 NO_ROWS = rows_of(())
 _UNCHECKED_LISTS = 16  # a search of more may take long enough for somebody to cancel it
 
 
 class Field:
-    """The lists of one text of each row. Their keys begin with `prefix`, followed by the lexeme as bytes."""
+    """The lists of one text of each row. Their keys begin with `prefix`, followed by the lexeme as bytes. Without
+    `uses_statistics`, a score depends on its own row alone, for a reader from whom other rows are hidden."""
 
-    __slots__ = ("_b", "_k1", "_lists", "_prefix", "_reader", "_totals")
+    __slots__ = ("_b", "_k1", "_lists", "_prefix", "_reader", "_totals", "_uses_statistics")
 
-    def __init__(self, reader: EntryReader, prefix: bytes, k1: float = K1, b: float = B) -> None:
+    def __init__(
+        self, reader: EntryReader, prefix: bytes, k1: float = K1, b: float = B, *, uses_statistics: bool = True
+    ) -> None:
         self._reader, self._prefix, self._k1, self._b = reader, prefix, k1, b
+        self._uses_statistics = uses_statistics
         self._lists: dict[tuple[bytes, int, bool], Rows] = {}
         self._totals: tuple[int, int] | None = None
 
@@ -73,9 +79,11 @@ class Field:
     def term(self, lexeme: bytes, boost: float = 1.0, weights: int = 0, is_prefix: bool = False) -> ScoredTerm:
         """Returns the term of a lexeme, for ranked(). All lexemes with a prefix count as one. The entries must have
         been written with lengths."""
+        rows = self.rows(lexeme, weights, is_prefix)
+        if not self._uses_statistics:
+            return ScoredTerm(rows, *_ASSUMED_COUNTS, self._k1, self._b, boost)
         if self._totals is None:
             self._totals = sum_of(pieces_of(self._reader, list_prefix(self._prefix, b""), pack_totals))
-        rows = self.rows(lexeme, weights, is_prefix)
         counts: tuple[int, ...] = len(rows), *self._totals
         if (group := self._reader.group) is not None:
             counts = group.summed(self._name_of(lexeme, weights, is_prefix), counts)
@@ -86,8 +94,8 @@ class Field:
 
     def counted_term(self, sums: Counts, lexeme: bytes, boost: float = 1.0) -> ScoredTerm:
         """term() without its rows, from what the groups of a sharded table have counted. It reads nothing."""
-        row_count, text_count, total_length = sums[self._name_of(lexeme, 0, False)]
-        return ScoredTerm(NO_ROWS, row_count, text_count, total_length, self._k1, self._b, boost)
+        counts = sums[self._name_of(lexeme, 0, False)] if self._uses_statistics else _ASSUMED_COUNTS
+        return ScoredTerm(NO_ROWS, counts[0], counts[1], counts[2], self._k1, self._b, boost)
 
     def terms_of(self, query: bytes, boost: float = 1.0) -> list[ScoredTerm]:
         """The distinct terms of a stored tsquery that are not negated."""

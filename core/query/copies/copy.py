@@ -61,7 +61,7 @@ class ColumnCopy:
         self.path, self.folder = path, folder
         self.alias = f"copy_{self.name.replace('-', '_')}"
         self.relation = f"{self.alias}.{self.alias}"  # a file of another copy has no such table
-        self.lock = threading.Lock()
+        self.lock = threading.RLock()  # it knows its owner, for a reader that a signal interrupts
         self.row_bytes = 0.0  # an estimate, unless an earlier process has made the copy
         self.saved_timestamp: int | None = None  # of its description; None: the file has none
         self.is_attached = self.is_discarded = False

@@ -95,9 +95,9 @@ class CopyReading:
         copies = self._copies
         if copy in self._held:
             return copies.changes.between(copy.table, self._held[copy][0], timestamp)
-        while not copy.lock.acquire(timeout=0.05):
-            self._cancellation.check()
         try:
+            while not copy.lock.acquire(timeout=0.05):  # inside try, since a signal may follow at once
+                self._cancellation.check()
             changed = None if copy.is_discarded else copies.catch_up(copy, timestamp)
             if changed is None:
                 return None
@@ -115,7 +115,10 @@ class CopyReading:
             copies.changes.unused = 0
             return None if copy.is_discarded else changed
         finally:
-            copy.lock.release()
+            try:  # a signal could interrupt suppress()
+                copy.lock.release()
+            except RuntimeError:  # this thread has not got it
+                pass
 
     # ---- for the connection
 

@@ -21,7 +21,7 @@ from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.indexes.conditions import Condition
 from phantomdb.core.indexes.method import Search
 from phantomdb.core.indexes.registry import method_of
-from phantomdb.core.indexes.text.bm25 import METHOD, SCORE
+from phantomdb.core.indexes.text.bm25 import METHOD, ROW_SCORE, SCORE
 from phantomdb.core.plans import plan
 from phantomdb.core.query.past import begin_at, past_timestamp
 from phantomdb.core.query.planning.scores import NO_INDEX
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 class _Scorer:
     """Scores texts by one column of an index, as one statement sees it."""
 
-    def __init__(self, table_id: int, index_id: int, number: int, as_of: object = None) -> None:
+    def __init__(self, name: str, table_id: int, index_id: int, number: int, as_of: object = None) -> None:
         session, rows = _caller()
         core, catalog = rows.transaction.core, rows.catalog
         if as_of is not None:
@@ -50,13 +50,13 @@ class _Scorer:
             raise UndefinedObject("the index for <@> did not exist at that time")
         self._parts = METHOD.parts(index, table)
         self._reader, self._keys = EntryReader(core), METHOD.keys(index)
-        self._field = self._parts.field(self._reader, self._keys, number)
+        self._field = self._parts.field(self._reader, self._keys, number, name)
         self._groups: InGroups | None = None
         if table.spread_by:
             from phantomdb.core.indexes.sharding import asking
 
             self._groups = asking.InGroups(METHOD, index, table)
-        self._order = Condition(number, SCORE, (plan.Literal(TEXT, None),), plan.Literal(DOUBLE, None))
+        self._order = Condition(number, name, (plan.Literal(TEXT, None),), plan.Literal(DOUBLE, None))
         self._counted: dict[bytes, ScoredTerm] = {}  # by the groups
         self._last: tuple[str | None, dict[bytes, ScoredTerm]] = None, {}  # a query, and its terms
 
@@ -83,7 +83,7 @@ class _Scorer:
         return {lexeme: self._counted[lexeme] for lexeme in lexemes}
 
 
-_Scorers = dict[object, _Scorer]  # by the table, index and column
+_Scorers = dict[object, _Scorer]  # by the function's name, table, index and column
 
 
 def _caller() -> tuple[SessionState, RowTransaction]:
@@ -92,21 +92,22 @@ def _caller() -> tuple[SessionState, RowTransaction]:
     return caller
 
 
-def _kept_score(kept: _Scorers, text: str, query: str, *place: Any) -> float:
+def _kept_score(name: str, kept: _Scorers, text: str, query: str, *place: Any) -> float:
     """Scores a text with the scorer in `kept`. That lasts for one run of a statement, so all its rows are scored by the
     same statistics."""
-    if (scorer := kept.get((SCORE, *place))) is None:
-        scorer = kept[SCORE, *place] = _Scorer(*place)
+    if (scorer := kept.get((name, *place))) is None:
+        scorer = kept[name, *place] = _Scorer(name, *place)
     return scorer(text, query)
 
 
 class _Score:
-    def __init__(self) -> None:
+    def __init__(self, name: str) -> None:
+        self._name = name
         self._kept: WeakKeyDictionary[RowTransaction, tuple[tuple[int, int], _Scorers]] = WeakKeyDictionary()
 
     def for_runs(self, arguments: Sequence[RowExpression], kept: _Scorers) -> RowExpression:
         """Returns the expression by which the row executor scores, with one scorer for each run."""
-        return FunctionValue(partial(_kept_score, kept), arguments, True)
+        return FunctionValue(partial(_kept_score, self._name, kept), arguments, True)
 
     def __call__(self, text: str, query: str, *place: object) -> float:
         """Scores a text outside the row executor. The statistics are kept for as long as the transaction sees the same
@@ -116,7 +117,7 @@ class _Score:
         state, cached = (core.snapshot_timestamp, core.mark()), self._kept.get(rows)
         if cached is None or cached[0] != state:
             cached = self._kept[rows] = state, {}
-        return _kept_score(cached[1], text, query, *place)
+        return _kept_score(self._name, cached[1], text, query, *place)
 
 
 def _without_index(text: str, query: str) -> NoReturn:
@@ -133,16 +134,17 @@ scalar(
     volatility=Volatility.STABLE,
     operation=Operation.SCORE,
 )
-scalar(
-    SCORE,
-    (TEXT, TEXT, BIGINT, BIGINT, BIGINT, Like.ANY),
-    DOUBLE,
-    _Score(),
-    None,
-    "<@> by an index",
-    optional=1,
-    volatility=Volatility.STABLE,
-    operation=Operation.SCORE,
-    is_internal=True,
-    shown_as="({0} <@> {1})",
-)
+for _name in (SCORE, ROW_SCORE):
+    scalar(
+        _name,
+        (TEXT, TEXT, BIGINT, BIGINT, BIGINT, Like.ANY),
+        DOUBLE,
+        _Score(_name),
+        None,
+        "<@> by an index",
+        optional=1,
+        volatility=Volatility.STABLE,
+        operation=Operation.SCORE,
+        is_internal=True,
+        shown_as="({0} <@> {1})",
+    )

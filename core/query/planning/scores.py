@@ -3,7 +3,8 @@
     SELECT body <@> 'tea' FROM doc            "bm25 score"(body, 'tea', doc, its index, 0)
 
 That is done when a statement is prepared, so a view or a function names no index, and survives its replacement. The
-text may come from its table through subqueries, WITH and GROUP BY.
+text may come from its table through subqueries, WITH and GROUP BY. Where a policy or a view may hide some of the
+table's rows, the call is "bm25 row score": statistics would let a role count the hidden texts that have a word.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from phantomdb.core.errors.statements import UndefinedObject
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.implication import Premises
 from phantomdb.core.indexes.terms import stored_expression
-from phantomdb.core.indexes.text.bm25 import SCORE, STRUCTURE, scoring_index
+from phantomdb.core.indexes.text.bm25 import ROW_SCORE, SCORE, STRUCTURE, scoring_index
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.rewrite import columns_of, substitute, transform, walk
@@ -35,6 +36,7 @@ class _Origins:
         parts = list(walk(statement))
         self.scores = [part for part in parts if isinstance(part, plan.Call) and part.operation is Operation.SCORE]
         self._filters = [part for part in parts if isinstance(part, plan.Filter)]
+        self._barriers = [part for part in parts if isinstance(part, plan.Limit) and part.is_barrier]
         self._scans: dict[int, plan.Scan] = {}
         self._meanings: dict[int, plan.Expression] = {}
         tables = {table.id: table for part in parts if isinstance(part, plan.With) for table in part.tables}
@@ -56,6 +58,11 @@ class _Origins:
             return None
         return scan, stored_expression(text, {item.column.id: item.source for item in scan.columns})
 
+    def may_hide_rows(self, scan: plan.Scan) -> bool:
+        """Whether the scan is below a barrier that does more than choose columns."""
+        below = [[part for part in walk(one.input) if isinstance(part, plan.Node)] for one in self._barriers]
+        return any(any(node is scan for node in nodes) and not all(map(_keeps_rows, nodes)) for nodes in below)
+
     def premises(self, scan: plan.Scan) -> Premises:
         """What the filters of the statement say of the scan's rows."""
         conditions = [self._in_scans(one) for node in self._filters for one in conjuncts(node.condition)]
@@ -72,6 +79,10 @@ class _Origins:
         return self._meanings.get(part.id) if isinstance(part, plan.Column) and part.id not in self._scans else None
 
 
+def _keeps_rows(node: plan.Node) -> bool:
+    return node.is_barrier if isinstance(node, plan.Limit) else isinstance(node, plan.Scan | plan.Project | plan.Sort)
+
+
 def with_indexes(statement: T, catalog: Catalog) -> T:
     """The statement with a call of SCORE for each `<@>`. Raises UndefinedObject if its text has no index."""
     origins = _Origins(statement)
@@ -86,7 +97,8 @@ def with_indexes(statement: T, catalog: Catalog) -> T:
             waiting = [index.name for index in table.indexes if index.structure == STRUCTURE and not index.serves_reads]
             raise UndefinedObject(f'index "{waiting[0]}" for <@> is not ready yet' if waiting else NO_INDEX)
         numbers = [plan.Literal(BIGINT, number) for number in (table.id, found[0].id, found[1])]
-        return plan.Call(part.type, SCORE, (*part.arguments, *numbers, *filter(None, [scan.as_of])))
+        name = ROW_SCORE if origins.may_hide_rows(scan) else SCORE
+        return plan.Call(part.type, name, (*part.arguments, *numbers, *filter(None, [scan.as_of])))
 
     return transform(statement, resolved)
 

@@ -15,6 +15,7 @@ from __future__ import annotations
 import contextlib
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec import Struct
@@ -23,6 +24,7 @@ from phantomdb.core.plans.plan import Expression, Scan, VirtualTable
 from phantomdb.core.query.vector import values as vector_values
 from phantomdb.core.query.vector.functions import VectorFunctions
 from phantomdb.core.query.vector.lowering.plans import InputTable, Lowered
+from phantomdb.core.support import interruptible
 from phantomdb.core.values import Type
 
 if TYPE_CHECKING:
@@ -241,16 +243,12 @@ class DuckConnection:
     def _register(self, count: int) -> None:
         while len(self.slots) < count:
             slot = _Slot()
-            self.cursor.register(f"scan_{len(self.slots)}", slot)
+            interruptible.complete(partial(self.cursor.register, f"scan_{len(self.slots)}", slot))
             self.slots.append(slot)
 
     def whole_text(self, sql: str) -> str:
         """The text with the definitions of its tables."""
         return f"WITH {', '.join(self._common)} {sql}" if self._common else sql
-
-    def first_rows(self) -> int | None:
-        """The row count of the first table; None if it is unknown."""
-        return self.stored[0].row_count if 0 in self.stored else self.slots[0].rows() if self.slots else None
 
     def freeze(self, relation: str) -> None:
         """From now until clear() the connection sees this stored table as it is now."""
@@ -262,10 +260,14 @@ class DuckConnection:
 
     def execute(self, sql: str, parameters: Sequence[object] = ()) -> list[tuple[Any, ...]]:
         """Runs a text of our own. Errors are DuckDB's, or those of a stream."""
-        try:
-            return self.cursor.execute(sql, parameters or None).fetchall()
-        except Exception as error:  # noqa: BLE001 - DuckDB passes on only the text of a stream's error
-            raise (self.failure() or error) from None
+
+        def fetch() -> list[tuple[Any, ...]]:
+            try:
+                return self.cursor.execute(sql, parameters or None).fetchall()
+            except Exception as error:  # noqa: BLE001 - DuckDB passes on only the text of a stream's error
+                raise (self.failure() or error) from None
+
+        return interruptible.call(fetch, self.cursor.interrupt)
 
     def count(self, sql: str, parameters: Sequence[object] = ()) -> int:
         """Runs a change, and returns the number of its rows."""
@@ -297,13 +299,18 @@ class DuckConnection:
         for slot in self.slots:
             slot.clear()
         self.stored, self._common = {}, []
-        if self._is_in_transaction:
-            self._is_in_transaction = False
-            with contextlib.suppress(Exception):  # DuckDB has failed, or is closed
-                self.execute("ROLLBACK")
         holder, self.holder = self.holder, None
-        if holder is not None:
-            holder.release()
+        try:
+            if self._is_in_transaction:
+                interruptible.complete(self._roll_back)
+        finally:
+            if holder is not None:
+                holder.release()
+
+    def _roll_back(self) -> None:
+        self._is_in_transaction = False
+        with contextlib.suppress(Exception):  # DuckDB has failed, or is closed
+            self.execute("ROLLBACK")
 
     def close(self) -> None:
         self.cursor.close()

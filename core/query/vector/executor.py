@@ -51,7 +51,6 @@ PRINTED_QUERIES = 200  # queries whose SQL text is cached
 RESULT_SHARE = 8  # a result stays in memory up to the limit divided by this
 MIBIBYTE = 1 << 20
 STOP_TIMEOUT_S = 5.0
-SHORT_ROWS = 1_000_000  # DuckDB scans so many in about 10 ms, too briefly to need interrupting
 
 
 class _NeedsWidth(Exception):
@@ -150,11 +149,7 @@ class VectorExecutor:
                     self._watchdog.limit_growth(result.watch, bounds.total_bytes)
                 is_lazy = is_streamed and not self._may_fail_late(query, result)
                 workspace = None if is_lazy else self._workspace
-                result.is_short = lowered.is_linear and result.first_rows <= SHORT_ROWS
-                if result.is_short:
-                    result.start(sql, lowered.parameters, workspace)
-                else:
-                    interruptible.call(lambda: result.start(sql, lowered.parameters, workspace), result.cancel)
+                interruptible.call(lambda: result.start(sql, lowered.parameters, workspace), result.cancel)
             except BaseException as error:
                 result.close()
                 if narrow is not None and isinstance(
@@ -297,7 +292,7 @@ class VectorExecutor:
             if self._idle:
                 return self._idle.pop()
             if self._database is None:
-                self._database = self._connect()
+                self._database = interruptible.complete(self._connect)
                 self._functions = VectorFunctions(self._database)
             assert self._functions is not None
             return DuckConnection(self._database.cursor(), self._functions)

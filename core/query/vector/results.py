@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import math
 import re
 import weakref
 from collections import deque
@@ -74,7 +73,6 @@ class VectorResult(ArrowRows):
         self._rows: list[Row] = []  # converted, not yet fetched
         self._at = 0
         self.fixed_scales: Mapping[int, int] = {}  # see Lowered
-        self.is_short = False  # too short to need interrupting by Ctrl-C
         self._end = weakref.finalize(self, release, connection, watch)
         self._end.atexit = False  # the executor closes them all
 
@@ -112,12 +110,6 @@ class VectorResult(ArrowRows):
     def discard(self) -> None:
         """Computes the rest of a stream for the sake of its errors."""
         deque(self._unfetched(), maxlen=0)
-
-    @property
-    def first_rows(self) -> float:
-        """The row count of the first table; infinite if it is unknown."""
-        count = self._connection.first_rows()
-        return math.inf if count is None else count
 
     @property
     def row_bytes(self) -> float:
@@ -158,7 +150,7 @@ class VectorResult(ArrowRows):
 
         try:
             with self._calls.one():
-                return translated() if self.is_short else interruptible.call(translated, self.cancel)
+                return interruptible.call(translated, self.cancel)
         except BaseException:
             self.close()
             raise

@@ -29,6 +29,7 @@ from phantomdb.frontends.document.search.arguments import factor, members, one_o
 from phantomdb.frontends.document.search.indexes import search_index
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.index_search import EntryReader
     from phantomdb.frontends.document.filters.compiler import Filter
     from phantomdb.frontends.document.storage.documents import Documents, Match
     from phantomdb.frontends.document.values import Document
@@ -78,12 +79,16 @@ class Search:
         """The documents that also match a filter, the best first."""
         table = documents.table
         index = search_index(table.table, SEARCH, self._name)[0]
+
+        def lists_of(reader: EntryReader) -> TextLists:
+            return TextLists(reader, table.layout.index(index.id), table.table, documents.has_policies)
+
         with closing(
             documents.entry_reader(index)
         ) as reader:  # so the paths count as read, even if a cursor stays open
-            query = self._operator(TextLists(reader, table.layout.index(index.id), table.table))
+            query = self._operator(lists_of(reader))
         with closing(documents.entry_reader(index)) as reader:
-            lists = TextLists(reader, table.layout.index(index.id), table.table)
+            lists = lists_of(reader)
             found = documents.read_ranked(lists.ranked(query.words, query.rows), filter_, documents.few_keys(filter_))
             if query.is_exact:
                 yield from (scored(match.document, SEARCH_SCORE, abs(rank)) for rank, match in found)

@@ -34,11 +34,13 @@ _KEY_VALUES = (int, Int64, str, bool, ObjectId, UUID)  # which are stored as the
 class TextSearch:
     """One search for the $text of a filter."""
 
-    def __init__(self, reader: EntryReader, table: DocumentTable, index: Index, filter_: Filter) -> None:
+    def __init__(
+        self, reader: EntryReader, table: DocumentTable, index: Index, filter_: Filter, has_policies: bool
+    ) -> None:
         assert filter_.text is not None
         if not has_all(index, [], filter_.conjuncts):
             raise ExpressionError(291, "the text index is partial: add its partialFilterExpression to the filter")
-        self._lists = TextLists(reader, table.layout.index(index.id), table.table)
+        self._lists = TextLists(reader, table.layout.index(index.id), table.table, has_policies)
         self._query = query = filter_.text
         self._mapping = mapping = self._lists.mapping
         rules, _, language = mapping.default.analyzer.partition(".")

@@ -103,6 +103,7 @@ class Documents:
     """Base of both. Each call creates one, and ends its changes with `finish()`."""
 
     hides_rows = False  # or columns, from the session's role
+    has_policies = False  # for that role
     core: TransactionCore
 
     def __init__(self, engine: QueryEngine, table: DocumentTable) -> None:
@@ -241,7 +242,7 @@ class Documents:
 
         index = text_index(self.table.table)
         with closing(self.entry_reader(index)) as reader:
-            yield TextSearch(reader, self.table, index, filter_)
+            yield TextSearch(reader, self.table, index, filter_, self.has_policies)
 
     def _by_text(self, filter_: Filter, among: Container[bytes] | None) -> Iterator[Match]:
         """The matches of a filter with $text, the best first. Those of other clauses of an $or have the score 0."""

@@ -38,7 +38,7 @@ class GuardedDocuments(RowDocuments):
         super().__init__(rows, session.engine, table)
         self._session, self._guarded, self._rights = session, rows, rows.rights
         self._hidden = self._rights.hidden_columns(table.table)
-        self._command = "select"
+        self._command, self.has_policies = "select", self._rights.has_policies(table.table)
 
     def aim(self, command: str, update: object = None) -> None:
         self._rights.require(command, self.table.table, ())

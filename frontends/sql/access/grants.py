@@ -28,6 +28,7 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.system.types import oid_of_name
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
+    InsufficientPrivilege,
     InvalidGrantOperation,
     SyntaxFailure,
     UndefinedColumn,
@@ -143,8 +144,8 @@ def _grantor(
 def _report_missing_option(
     ddl: DdlContext, node: pg.GrantStmt, item: Grantable, column: int, *, has_some: bool
 ) -> None:
-    """Warns that the session lacks a grant option. As in PostgreSQL, ALL means those that it has, and a role without
-    any privilege gets InsufficientPrivilege."""
+    """Warns that the session lacks a grant option. As in PostgreSQL, ALL means those that it has. A REVOKE, and a role
+    without any privilege, get InsufficientPrivilege."""
     if has_some and "privileges" not in node:
         return
     privileges, rights = PRIVILEGES["column" if column else class_of(item)], ddl.rights
@@ -154,8 +155,10 @@ def _report_missing_option(
     if column and isinstance(item, Table | View):
         name = item.column_names[column - 1] if isinstance(item, View) else item.column_by_id(column).name
         target = f'column "{name}" of relation {target}'
-    what, state = ("were granted", "01007") if "is_grant" in node else ("could be revoked", "01006")
-    ddl.notice(warning(f"{'not all' if has_some else 'no'} privileges {what} for {target}", state))
+    amount = "not all" if has_some else "no"
+    if "is_grant" not in node:
+        raise InsufficientPrivilege(f"{amount} privileges could be revoked for {target}: that takes their grant option")
+    ddl.notice(warning(f"{amount} privileges were granted for {target}", "01007"))
 
 
 def _creators(ddl: DdlContext, chosen: dict[str, pg.DefElem], *, is_grant: bool) -> list[str]:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.plans.collations import with_collation
@@ -34,11 +33,6 @@ def position_in(builder: Builder, array: Type, written: plan.Expression) -> plan
 def converted(builder: Builder, value: plan.Expression, target: Type, position: int | None) -> plan.Expression:
     """Returns value::target, which has the name of the target."""
     source = value.type
-    if isinstance(value, plan.Cast) and value.argument.type.name == "xid" and source.is_text and not target.is_text:
-        raise FeatureNotSupported(
-            "xmin as a number is not supported: it is a checksum of the row, so compare it with = or as a text",
-            position=position,
-        )
     if source.name in VECTORS and target.kind is Kind.TEXT:
         value = builder.call("array_to_string", [value, plan.Literal(TEXT, " ")])
     elif target.name in VECTORS:

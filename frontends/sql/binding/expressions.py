@@ -275,7 +275,7 @@ class ExpressionBinder(BaseExpressionBinder):
         is_negated = body["nulltesttype"] == "IS_NOT_NULL"
         value = self.bind_typed(body["arg"])
         if value.type.composite is not None:
-            return self.rows.test(self.builder.parts(value).fields, is_negated)
+            return self.rows.test_whole(value, is_negated)
         return plan.Call(BOOL, "is not null" if is_negated else "is null", (value,))
 
     def _boolean_test(self, body: pg.BooleanTest) -> plan.Expression:

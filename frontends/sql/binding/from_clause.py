@@ -26,7 +26,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.plans.rewrite import columns_of, outputs, renumbered, transform
 from phantomdb.core.roles import Role
-from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Kind, Type, row
+from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Type, row
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding import collections
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
-_XID = Type(Kind.INT, bits=64, name="xid")
 _ID, _NAME, _TYPE = map(attrgetter, ("id", "name", "type"))
 _JOINS = {
     "JOIN_INNER": plan.JoinKind.INNER,
@@ -300,8 +299,6 @@ class FromBinder:
             key = self.builder.column(BYTES, "ctid")
             scanned.append(plan.ScanColumn(key, plan.ROW_KEY))
             relation.system = [("ctid", key), ("xmax", plan.Literal(BIGINT, 0)), self._table_oid(table, columns)]
-            if not table.is_flexible:  # a document may have a field of that name
-                relation.system.append(("xmin", plan.Call(_XID, "row checksum", tuple(columns))))
         if table.is_flexible:
             fields, (key, document) = self.queries.names.fields, columns
             relation.columns = collections.columns(fields, self.builder, table, key, document)

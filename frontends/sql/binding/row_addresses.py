@@ -1,11 +1,9 @@
-"""Comparisons with `ctid`. Its value is the row's key as bytes, so PostgreSQL's '(page,item)' would match nothing. And
-with `xmin`, which is a checksum, and so has no order."""
+"""Comparisons with `ctid`. Its value is the row's key as bytes, so PostgreSQL's '(page,item)' would match nothing."""
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
@@ -13,25 +11,18 @@ from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.values import BYTES, Kind
 
 _ADDRESS_KINDS = (Kind.BYTES, Kind.TEXT)
-_BY_ORDER = (Operation.LESS, Operation.LESS_OR_EQUAL, Operation.GREATER, Operation.GREATER_OR_EQUAL)
 
 
 def refusing_addresses(operation: plan.Expression) -> plan.Expression:
     """Returns `operation`, in which each constant or parameter that is an operand beside a ctid raises
-    FeatureNotSupported if it is such an address. Raises that at once if it compares a row's xmin by order."""
+    FeatureNotSupported if it is such an address."""
 
     def guarded(part: object) -> object:
-        if isinstance(part, plan.Call) and any(map(_is_xmin, part.arguments)) and part.operation in _BY_ORDER:
-            raise FeatureNotSupported("xmin has no order: it is a checksum of the row, so compare it with =")
         if not (isinstance(part, plan.Call) and any(map(_is_ctid, part.arguments))):
             return part
         return replace(part, arguments=tuple(map(_checked, part.arguments)))
 
     return transform(operation, guarded)
-
-
-def _is_xmin(operand: plan.Expression) -> bool:
-    return isinstance(operand, plan.Call) and operand.type.name == "xid"
 
 
 def _is_ctid(operand: plan.Expression) -> bool:

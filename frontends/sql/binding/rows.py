@@ -18,8 +18,8 @@ from phantomdb.core.errors.statements import (
     WrongObjectType,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import VOLATILE, facts, is_dynamic_comparison
-from phantomdb.core.values import BOOL, TEXT, Type, composed, record
+from phantomdb.core.plans.facts import EFFECTS, VOLATILE, facts, is_dynamic_comparison
+from phantomdb.core.values import BOOL, INT, TEXT, Type, composed, record
 from phantomdb.core.values.coercion import category, same_shape, without_parameters
 from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
 from phantomdb.frontends.sql.binding.json import calls as json_calls
@@ -278,6 +278,7 @@ class RowBinder:
                 place = builder.call("order of", decided.arguments)
                 result = plan.Call(BOOL, "choice", (place, less, result, greater, plan.Literal(BOOL, None)))
             else:
+                _refuse_effects(a, b)
                 result = plan.Call(BOOL, "or", (decided, plan.Call(BOOL, "and", (builder.compare("=", a, b), result))))
         return result
 
@@ -343,6 +344,15 @@ class RowBinder:
         tests = tuple(plan.Call(BOOL, name, (self.builder.resolve_type(value),)) for value in values)
         return plan.Call(BOOL, "and", tests) if tests else plan.TRUE
 
+    def test_whole(self, row: plan.Expression, is_negated: bool) -> plan.Expression:
+        """Returns test() of a value of a composite type. A volatile value is computed once, not for each field."""
+        fields = self.builder.parts(row).fields
+        if _is_volatile(row) and self.binder.queries.names.runs_as is not None:  # as in _compared()
+            nulls = plan.Call(INT, "null fields", (row,))
+            return self.builder.compare("=", nulls, plan.Literal(INT, 0 if is_negated else len(fields)))
+        _refuse_effects(row)
+        return self.test(fields, is_negated)
+
     def differ(self, left: plan.Expression, right: plan.Expression) -> plan.Expression:
         """Binds IS DISTINCT FROM of values of composite types."""
         if (pair := self._volatile_pair(left, right)) is not None:
@@ -378,6 +388,12 @@ class RowBinder:
 
 def _is_volatile(*values: plan.Expression) -> bool:
     return any(facts(value).traits & VOLATILE for value in values)
+
+
+def _refuse_effects(*values: plan.Expression) -> None:
+    """Raises FeatureNotSupported if values that a plan computes several times write, or draw from a sequence."""
+    if any(facts(value).traits & EFFECTS for value in values):
+        raise FeatureNotSupported("this test of a row would repeat the effects of a call; compute the row in FROM")
 
 
 def parts_of(node: pg.Node) -> list[pg.Node] | None:

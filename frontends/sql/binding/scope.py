@@ -160,7 +160,9 @@ class Scope:
             if system:
                 return system[0]
             scope = scope.outer
-        raise UndefinedColumn(f'column "{name}" does not exist{self._hint(name)}', position=position, column=name)
+        raise UndefinedColumn(
+            f'column "{name}" does not exist{_hint(name, self.relations)}', position=position, column=name
+        )
 
     def named(self, name: str) -> list[plan.Expression]:
         """Returns the columns of this scope with a name."""
@@ -183,12 +185,16 @@ class Scope:
         if len(columns) > 1:
             raise AmbiguousColumn(f'column reference "{name}" is ambiguous', position=position, column=name)
         if not columns:
-            hint = meant(name, (own_name for own_name, _ in relation.columns))
+            hint = _hint(name, [relation])
             raise UndefinedColumn(f"column {qualifier}.{name} does not exist{hint}", position=position, column=name)
         return columns[0]
 
-    def _hint(self, name: str) -> str:
-        return meant(name, (column for relation in self.relations for column, _ in relation.columns))
+
+def _hint(name: str, relations: Sequence[Relation]) -> str:
+    """Returns the advice that ends the message about a missing column."""
+    if name == "xmin":
+        return "; rows have no transaction id: for optimistic locking, count a version in a column"
+    return meant(name, (column for relation in relations for column, _ in relation.columns))
 
 
 class Variables(ABC):

@@ -46,7 +46,7 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.core.query.notices import warning
+from phantomdb.frontends.sql.access.roles import is_restoring
 from phantomdb.frontends.sql.binding.names import Relation
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions import filled
@@ -131,8 +131,10 @@ def _check_ignored(ddl: DdlContext, node: pg.AlterTableStmt, name: QualifiedName
         if has_partitions and not node["relation"].get("inh"):
             if action == "AT_DropColumn" and table.column(command["name"]) is not None:
                 raise InvalidDefinition("cannot drop a column from only the partitioned table; leave out ONLY")
-            if action in ("AT_AddColumn", "AT_ColumnDefault"):
-                ddl.notice(warning(f'ONLY has no effect here: the partitions of "{table.name}" are changed, too'))
+            if action == "AT_AddColumn":
+                raise InvalidDefinition("column must be added to the partitions, too; leave out ONLY")
+            if action == "AT_ColumnDefault" and not is_restoring(ddl):  # a dump goes on to set those of the partitions
+                raise FeatureNotSupported(f'the partitions of "{table.name}" share its defaults; leave out ONLY')
 
 
 def _if_there(ddl: DdlContext, name: QualifiedName) -> Relation | None:

@@ -22,11 +22,10 @@ from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InsufficientPrivilege,
     InvalidObjectDefinition,
+    InvalidParameterValue,
     UndefinedDatabase,
 )
-from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import OWNER, Role
-from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS
 from phantomdb.core.types import Collation
 from phantomdb.frontends.sql.definitions.nodes import connection_limit, only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
@@ -82,17 +81,10 @@ def bind_create_database(ddl: DdlContext, node: pg.CreatedbStmt) -> None:
         if ddl.rights is not None and original is not None and not ddl.rights.owns(original):
             raise InsufficientPrivilege(f'permission denied to copy database "{template}"')
         if original and locale.keys() - {"lc_ctype"} and _default_collation(ddl, locale) != original.collation:
-            ddl.notice(warning(f'the copy keeps the locale of "{template}"; for another one use TEMPLATE template0'))
+            raise InvalidParameterValue(f'a copy has the locale of "{template}"; for another use TEMPLATE template0')
         _add_database(ddl, partial(copy_database, name=name, template=template), owner)
-    if limit >= 0 and _has_older_nodes():  # which have passed over the option
-        ddl.notice(warning("CONNECTION LIMIT has no effect: it needs `phantomdb cluster finalize`"))
-    elif limit >= 0:
+    if limit >= 0:
         ddl.add(partial(_with_limit, name, limit))
-
-
-def _has_older_nodes() -> bool:
-    caller = context.caller()
-    return caller is not None and caller[0].engine.store.allowed_format() < FORMAT_OF_DEFINITIONS
 
 
 def _with_limit(name: str, limit: int, catalog: Catalog) -> Change:
@@ -105,11 +97,7 @@ def _default_collation(ddl: DdlContext, locale: Mapping[str, str]) -> Collation 
     if provider != "icu" and "icu_locale" in locale:
         raise InvalidObjectDefinition("ICU locale cannot be specified unless locale provider is ICU")
     written = locale.get("icu_locale" if provider == "icu" else "lc_collate", locale.get("locale", "C"))
-    collation = default_collation(written, is_of_libc=provider != "icu")
-    if collation and _has_older_nodes():
-        ddl.notice(warning("the database orders texts by code point: a locale needs `phantomdb cluster finalize`"))
-        return None
-    return collation
+    return default_collation(written, is_of_libc=provider != "icu")
 
 
 def _created(name: str, collation: Collation | None, locale: Mapping[str, str], catalog: Catalog) -> Change:

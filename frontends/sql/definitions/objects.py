@@ -81,7 +81,7 @@ def find_object(
         return find(ddl, name, if_exists, word)
     try:
         if classes[0] is Function:
-            return existing_function(ddl, node["ObjectWithArgs"], object_type, if_exists=if_exists)
+            return existing_function(ddl, node["ObjectWithArgs"], object_type)
         if classes[0] is Operator:
             from phantomdb.frontends.sql.routines.operators.definitions import existing_operator
 

@@ -18,8 +18,7 @@ from phantomdb.core.catalog.objects import StoredExpression, Table, View
 from phantomdb.core.catalog.partitions.shown import within_same_partition
 from phantomdb.core.catalog.resolved import ColumnName, Qualifier, Resolved
 from phantomdb.core.catalog.work import Change, RebindView
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.query.notices import warning
+from phantomdb.core.errors.statements import DependentObjects, QueryError
 from phantomdb.frontends.sql.access.policy_conditions import bind_condition
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -33,8 +32,8 @@ from phantomdb.frontends.sql.resolving.released import resolved_from_text
 def with_whole_rows_followed(
     ddl: DdlContext, number: int, change_columns: Callable[[Catalog], Change], before: Catalog
 ) -> Change:
-    """Adds, drops, renames or converts a column of a table. A definition that no longer binds stays as it is, with a
-    warning, since PostgreSQL allows the change."""
+    """Adds, drops, renames or converts a column of a table. Raises DependentObjects if a definition no longer binds,
+    since that would go on with the earlier columns."""
     change = with_conditions_followed(ddl, number, change_columns, before)
     after, names = change.catalog, ddl.names_in(before)
     for user in {item.id: item for item in (before.table(number), *before.users(number))}.values():
@@ -50,7 +49,10 @@ def with_whole_rows_followed(
             elif isinstance(user, Table) and (user.policies or user.checks):
                 after = _with_conditions(before, ddl.names_in(after), user, number)
         except QueryError as error:
-            ddl.notice(warning(f'"{user.name}" still uses rows with the earlier columns; define it again: {error}'))
+            raise DependentObjects(
+                f'"{user.name}" uses whole rows, and does not fit their new columns: {error}',
+                detail="Drop its view, policy or check first, and define that again afterwards.",
+            ) from None
     return change._replace(catalog=after)
 
 

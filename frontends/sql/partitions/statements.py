@@ -42,8 +42,8 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.core.query.notices import warning
 from phantomdb.core.values import with_documents
+from phantomdb.frontends.sql.access.roles import is_restoring
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.expressions import plan_column
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of
@@ -178,20 +178,22 @@ def bind_partition_command(ddl: DdlContext, node: pg.AlterTableStmt, command: pg
     elif partition is not None:
         raise WrongObjectType(f'"{name}" is already a partition', table=name)
     else:
-        _warn_of_order(ddl, above, number)
+        _require_order(ddl, above, number)
         _follow_json(ddl, above, number)
         _follow_sharding(ddl, above, number)
         _with_views(ddl, partial(_attached, ddl, parent=above, table=number, bound=body["bound"]))
 
 
-def _warn_of_order(ddl: DdlContext, parent: int, number: int) -> None:
-    """Warns if a table's columns change places. In PostgreSQL they stay, so an INSERT may rely on their order."""
+def _require_order(ddl: DdlContext, parent: int, number: int) -> None:
+    """Refuses a table whose columns would change places, since an INSERT without their names relies on their order. A
+    dump always has the names."""
     table, root = ddl.names.catalog.get(number), root_of(ddl.names.catalog, parent)
-    if isinstance(table, Table):
+    if isinstance(table, Table) and not is_restoring(ddl):
         own, wanted = ([column.name for column in item.columns] for item in (table, root))
         if own != wanted and set(own) == set(wanted):
-            text = f'"{table.name}" takes the order of columns of "{root.name}"; name them in INSERT, COPY and SELECT'
-            ddl.notice(warning(text, "01000"))
+            raise FeatureNotSupported(
+                f'a partition must have the order of columns of "{root.name}"; create it by LIKE, and insert the rows'
+            )
 
 
 def _follow_sharding(ddl: DdlContext, parent: int, number: int) -> None:

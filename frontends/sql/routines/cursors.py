@@ -158,4 +158,4 @@ class ChangeAtCursor(EmbeddedStatement):
         frame.values[self._key.slot] = cursors.current_key(frame.sql, name, self._table)
         frame.types[self._key.slot] = BYTES
         result, row_type = super().run(frame)
-        return cursors.note_missed_row(frame.sql, result), row_type
+        return cursors.settled(frame.sql, name, self.statement, result), row_type

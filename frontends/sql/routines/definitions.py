@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import pairwise
@@ -40,9 +40,7 @@ from phantomdb.core.types.polymorphic import can_deduce, deduced, is_polymorphic
 from phantomdb.core.values import (
     ANY,
     BIGINT,
-    JSON,
     JSON_AS_JSONB,
-    JSON_TEXT,
     NULL,
     RECORD,
     REGCLASS,
@@ -63,7 +61,7 @@ from phantomdb.frontends.sql.resolving.bodies import with_body_resolved
 from phantomdb.frontends.sql.routines.declarations import require_scalar
 from phantomdb.frontends.sql.routines.embedded import unplaced
 from phantomdb.frontends.sql.routines.inlining import inside, result_types
-from phantomdb.frontends.sql.routines.overloads import functions_named, json_names, own_names
+from phantomdb.frontends.sql.routines.overloads import functions_named, own_names
 from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
@@ -328,9 +326,11 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
             function = _with_documents_for_json(function)
             signature = signature_of(function, catalog)
         _require_same_use(old, function, catalog)
-        if old.language and _unheeded(old) != _unheeded(function):
-            hint = "a domain counts as its base type here, and oid as bigint; use two names if both are needed"
-            ddl.notice(warning(f'function "{old.name}" with other types of parameters is replaced: {hint}'))
+        if not _has_declared(old, [(one.type, one.domain) for one in function.parameters]):
+            raise FeatureNotSupported(
+                f'function "{old.name}" exists with parameters that count as the same: a domain as its base type, and '
+                "oid as bigint; drop it first, or use another name"
+            )
         function = replace(
             function,
             comment=old.comment,
@@ -361,14 +361,10 @@ def _with_body_resolved(ddl: DdlContext, catalog: Catalog, function: Function) -
     return with_body_resolved(names, function, is_return="ReturnStmt" in body)
 
 
-def with_types(
-    catalog: Catalog, functions: Sequence[Function], types: Sequence[Type], *, any_text: bool = False
-) -> Function | None:
-    """Returns the function with these types of parameters. Release 799e944 did not store their own_names(). With
-    `any_text`, text, varchar and name count as one type."""
-    names = json_names if any_text else own_names
+def with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence[Type]) -> Function | None:
+    """Returns the function with these types of parameters. Release 799e944 did not store their own_names()."""
     for function in functions:
-        if function.language and names([item.type for item in function.parameters]) != names(types):
+        if function.language and own_names([item.type for item in function.parameters]) != own_names(types):
             continue
         # release 799e944 stored a regclass as a bigint
         wanted = [BIGINT if type_ == REGCLASS and not function.language else type_ for type_ in types]
@@ -400,9 +396,15 @@ def _with_documents_for_json(function: Function) -> Function:
     )
 
 
-def _unheeded(function: Function) -> list[tuple[int | None, bool]]:
-    """Returns what tells functions apart in PostgreSQL, but not here."""
-    return [(one.domain, one.type.innermost.name == "oid") for one in function.parameters]
+def _has_declared(function: Function, declared: Sequence[tuple[Type, int | None]]) -> bool:
+    """Whether a function that with_types() has found also has these domains, and oid where they have it. Those tell
+    overloads apart in PostgreSQL, so a statement that names others means another function."""
+
+    def marks(parameters: Iterable[tuple[Type, int | None]]) -> list[tuple[int | None, bool]]:
+        return [(domain, type_.innermost.name == "oid") for type_, domain in parameters]
+
+    lists = [[(one.type, one.domain) for one in given] for given in (function.parameters, function.inputs)]
+    return not function.language or marks(declared) in map(marks, lists)
 
 
 def _kind(function: Function) -> str:
@@ -513,7 +515,7 @@ def _with_inputs(catalog: Catalog, functions: Sequence[Function], types: Sequenc
     return next(iter(found), None)
 
 
-def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str, *, if_exists: bool = False) -> Function:
+def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str) -> Function:
     """Returns the routine that an ObjectWithArgs names; `kind`: one of KINDS. Raises UndefinedFunction,
     WrongObjectType, or AmbiguousFunction if several have the name."""
     path, catalog, word = names_of(body["objname"]), ddl.names.catalog, KINDS[kind]
@@ -526,17 +528,13 @@ def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str, *, if
     else:
         named = [declared_type(ddl.names, item["TypeName"], is_of_aggregate=True) for item in body.get("objargs", ())]
         types = [current_type(type_, catalog) for type_, _ in named]
-        swapped = [
-            (JSON if type_.data_type.name == "json" else JSON_TEXT) if type_.is_json else type_ for type_ in types
-        ]
         function = (
             _with_outputs(ddl, functions, body)
             or with_types(catalog, functions, types)
-            or with_types(catalog, functions, swapped)
             or _with_inputs(catalog, functions, types)
         )
-        if function is None and not if_exists:  # earlier releases have stored one function for all types of text
-            function = with_types(catalog, functions, types, any_text=True)
+        if function is not None and not _has_declared(function, named):
+            function = None
         shown = f"{shown}({', '.join(map(str, types))})"
     if function is None:
         raise UndefinedFunction(f"{word or 'function'} {shown} does not exist")

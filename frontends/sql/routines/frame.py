@@ -22,15 +22,16 @@ from phantomdb.core.errors.statements import (
     UndefinedColumn,
 )
 from phantomdb.core.query.result import Result, Row
-from phantomdb.core.values import RECORD, TEXT, Composite, Type, array, composed
+from phantomdb.core.values import RECORD, TEXT, Composite, Kind, Type, array, composed
 from phantomdb.core.values.casts import caster, fields_of, keeps_values, output_text, record_of, writer
-from phantomdb.core.values.coercion import FROM_ZERO, LOST_BOUND, can_cast, with_bounds_of
+from phantomdb.core.values.coercion import FROM_ZERO, LOST_BOUND, can_cast, same_shape, with_bounds_of
 from phantomdb.core.values.coercion import Context as CastContext
 from phantomdb.core.values.styles import Styles
 from phantomdb.frontends.sql._ext.frames import FrameFields
 from phantomdb.frontends.sql.routines.checks import check_widths
 
 FOUND = 0  # the slot of that variable
+_OTHER_STRUCTURE = "structure of query or row does not match function result type"
 _OTHER_STYLES = Styles("SQL", "DMY", "iso_8601", "escape", "0")  # they concern each type that any style does
 Conversion = Callable[[Any], object]  # of a value that is not NULL
 
@@ -179,12 +180,11 @@ class Frame(FrameFields):
     def result_conversion(self, source: Type) -> Conversion | None:
         """Returns what makes the routine's result of a value, or None if it stays. May raise DatatypeMismatch."""
         result = self.result
-        if result.name == RECORD.name:
-            if source.name != RECORD.name:
-                raise DatatypeMismatch("cannot return non-composite value from function returning composite type")
-            if source.composite and result.composite and len(source.composite.types) != len(result.composite.types):
-                raise DatatypeMismatch("returned record type does not match expected record type")
-        return _needed(_with_bound_lost(converter(source, result), source, result))
+        if result.name == RECORD.name and source.name != RECORD.name:
+            raise DatatypeMismatch("cannot return non-composite value from function returning composite type")
+        if source.composite and result.composite:
+            require_structure(source.composite.types, result.composite.types)
+        return _needed(_bound_keeping_converter(source, result))
 
     def guard(self, slot: int, domain: int | None) -> None:
         """Has assignments to a variable tested against its domain, and against those of its fields."""
@@ -254,22 +254,44 @@ def _needed(convert: Conversion) -> Conversion | None:
     return None if keeps_values(convert) else convert
 
 
-def _with_bound_lost(convert: Conversion, source: Type, target: Type) -> Conversion:
-    """Adds a warning to the conversion if it shifts the subscripts of an array."""
+def _bound_keeping_converter(source: Type, target: Type) -> Conversion:
+    """Returns converter(), or raises FeatureNotSupported if that would shift the subscripts of an array."""
+    if source.name == FROM_ZERO != target.name and target.element is not None:
+        raise FeatureNotSupported(LOST_BOUND)
+    return converter(source, target)
 
-    def shifted(value: object) -> object:
-        context.warn(LOST_BOUND)
-        return convert(value)
 
-    return shifted if source.name == FROM_ZERO != target.name and target.element is not None else convert
+def require_structure(returned: Sequence[Type], declared: Sequence[Type]) -> None:
+    """Raises DatatypeMismatch unless the columns that a routine returns have the declared types. As in PostgreSQL they
+    are not converted, since a cast would round a value, or hide columns in the wrong order."""
+    if len(returned) != len(declared):
+        detail = f"Number of returned columns ({len(returned)}) does not match expected column count ({len(declared)})."
+        raise DatatypeMismatch(_OTHER_STRUCTURE, detail=detail)
+    for number, (source, target) in enumerate(zip(returned, declared, strict=True), 1):
+        if not _is_returnable(source, target):
+            detail = f"Returned type {source} does not match expected type {target} in column {number}; add a cast."
+            raise DatatypeMismatch(_OTHER_STRUCTURE, detail=detail)
+
+
+def _is_returnable(source: Type, target: Type) -> bool:
+    """Whether each value stays what it is, or is refused. A field of a document has no declared type to compare."""
+    one, other = source.innermost, target.innermost
+    if one.kind in (Kind.NULL, Kind.ANY) or one in (RECORD, other):
+        return True
+    if (source.element is None) != (target.element is None):
+        return False
+    if one.composite is not None and other.composite is not None:
+        own, wanted = one.composite.types, other.composite.types
+        return len(own) == len(wanted) and all(map(_is_returnable, own, wanted))
+    if one.kind is other.kind is Kind.INT or (one.is_text and other.is_text) or (one.is_json and other.is_json):
+        return True
+    return same_shape(one, other) and not other.has_modifiers
 
 
 def _field_converter(source: Type, target: Type) -> Conversion:
     """Returns a function that makes a field of a row of a held value that is not NULL."""
     if target.composite is None:
-        return (
-            caster(source, target) if source is target else _with_bound_lost(converter(source, target), source, target)
-        )
+        return caster(source, target) if source is target else _bound_keeping_converter(source, target)
     return lambda value: sql_value(converted(value, source, target), target)
 
 

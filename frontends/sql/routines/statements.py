@@ -54,6 +54,7 @@ from phantomdb.frontends.sql.routines.frame import (
     dimensions,
     first_as,
     held_value,
+    require_structure,
 )
 from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, Declaration, split_assignment
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of, part
@@ -676,8 +677,7 @@ def _as_result(frame: Frame, result: Result, row: Type) -> Callable[[Row], objec
     if frame.function is None and wanted.composite and tuple(result.types) != wanted.composite.types:
         # the block of a built-in function such as ts_stat(), which converts nothing
         raise InvalidParameterValue(f"the query must return ({', '.join(map(str, wanted.composite.types))})")
-    if len(result.types) != (1 if wanted.composite is None else len(wanted.composite.types)):
-        raise DatatypeMismatch("structure of query does not match function result type")
+    require_structure(result.types, [wanted] if wanted.composite is None else wanted.composite.types)
     if wanted.composite is not None:
         return converter(row, wanted)
     return first_as(result.types[0], wanted)

@@ -76,6 +76,7 @@ class Cursor:
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
         self.opened_as: object = None  # _viewer() at DECLARE, unless PostgreSQL would keep the rows, too
+        self.deleted: bytes | None = None  # the key of the row that DELETE ... WHERE CURRENT OF has last removed
         self.position = 0  # of the current row; 0: before the first, and one more than there are: after the last
 
     @cached_property
@@ -353,10 +354,23 @@ def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters
     return keyed, [*parameters, key]
 
 
-def note_missed_row(sql: BaseSqlSession, result: Result) -> Result:
-    """Warns if a change WHERE CURRENT OF has found no row. PostgreSQL would follow it to another primary key."""
-    if not result.row_count:
-        sql.session.warn("WHERE CURRENT OF changed no row; a cursor does not follow a row to a new primary key")
+def settled(sql: BaseSqlSession, name: str, statement: Statement, result: Result) -> Result:
+    """Returns the result of a change WHERE CURRENT OF a cursor. Raises FeatureNotSupported if the change is lost: a row
+    that has left its key may have another, to which PostgreSQL would follow it."""
+    cursor, rows = sql.session.cursors.get(name), sql.session.transaction_state.rows
+    if not isinstance(cursor, Cursor) or (key := cursor.row_key()) is None or key == cursor.deleted:
+        return result
+    if result.row_count:
+        cursor.deleted = key if statement.kind == "DeleteStmt" else cursor.deleted
+    elif (
+        rows is None
+        or cursor.has_lost(rows, key)
+        or rows.unguarded.get(rows.unguarded.layout(cursor.table), key) is None
+    ):
+        raise FeatureNotSupported(
+            f'the row of cursor "{name}" is deleted, or has a new primary key to which a cursor does not follow it; '
+            "name the row by its key"
+        )
     return result
 
 
@@ -369,7 +383,9 @@ def _fetch(sql: BaseSqlSession, node: pg.FetchStmt) -> Result:
     """Runs FETCH and MOVE. Raises UndefinedCursor or CursorNotScrollable."""
     cursor = find(sql, node["portalname"])
     if cursor.opened_as is not None and cursor.opened_as != _viewer(sql.session):
-        sql.session.warn("the cursor has the rows of the role and settings of its DECLARE; declare it again for others")
+        raise InvalidCursorState(
+            f'cursor "{node["portalname"]}" has the rows of the role and settings of its DECLARE; declare it again'
+        )
     numbers = cursor.move(node["direction"], node.get("howMany", 0), is_fetch="ismove" not in node)
     if "ismove" in node:
         return Result(tag="MOVE", row_count=len(numbers))

@@ -207,9 +207,8 @@ def test_the_first_rows_of_a_new_table_need_no_insert_privilege(db, kind):
 
 
 @pytest.mark.parametrize("change", ["SET ROLE bob", "SET app.tenant = 2"])
-def test_a_fetch_under_another_role_or_setting_warns(db, change):
+def test_a_fetch_under_another_role_or_setting_is_refused(db, change):
     with db.session() as session:
         session.sql("BEGIN; DECLARE c CURSOR FOR TABLE ruled; FETCH c")
-        assert not session.notices
-        session.sql(f"{change}; FETCH c")
-        assert "of its DECLARE" in session.notices[0]
+        with pytest.raises(phantomdb.errors.InvalidCursorState, match="of its DECLARE"):
+            session.sql(f"{change}; FETCH c")

@@ -1,4 +1,4 @@
-"""What searches tell a role of the rows and columns that it may not see: nothing, except for three counts in BM25."""
+"""What searches tell a role of the rows and columns that it may not see: nothing."""
 
 from __future__ import annotations
 
@@ -46,6 +46,8 @@ def member(db: phantomdb.Database) -> Any:
         "SELECT id, v <-> '[1,2,3]' AS d FROM {} ORDER BY d LIMIT 10",
         "SELECT id FROM {} WHERE 1 / (id % 20 - 1) < 0 AND words @@ 'tea' ORDER BY v <-> '[1,2,3]' LIMIT 10",
         "SELECT * FROM ts_stat('SELECT words FROM {}') ORDER BY word",
+        "SELECT id, body <@> 'tea leaf' AS s FROM {} ORDER BY s, id LIMIT 10",
+        "SELECT id, body <@> 'tea leaf' FROM {} ORDER BY id",
     ],
 )
 def test_hidden_rows_change_no_answer(db: phantomdb.Database, member: Any, relation: str, query: str) -> None:
@@ -102,16 +104,39 @@ def test_a_query_that_repeats_the_policy_does_not_replace_it(db: phantomdb.Datab
 
 
 @through
-def test_a_score_tells_three_counts_and_no_more(db: phantomdb.Database, member: Any, relation: str) -> None:
-    """The number of texts, their total length, and the number of those with a word that the scored text has."""
-    query = f"SELECT id, body <@> 'tea secret' AS s FROM {relation} ORDER BY s LIMIT 10"
-    db.sql("INSERT INTO doc VALUES (1001, 'tea tea tea secret'), (1002, 'secret cup')")
-    best, scores = member.sql(query).fetchall(), bm25(dict(db.sql("SELECT id, body FROM doc").fetchall()), "tea")
-    assert best == [(key, pytest.approx(-scores[key])) for key, _ in best if key % 20 == 0] and len(best) == 10
-    db.sql("DELETE FROM doc WHERE id > 1000; INSERT INTO doc VALUES (1003, 'a b c d e'), (1004, 'tea')")
-    assert member.sql(query).fetchall() == best
-    db.sql("UPDATE doc SET body = 'cup' WHERE id = 1004")
-    assert member.sql(query).fetchall() != best
+def test_a_score_beside_hidden_rows_is_the_same_with_and_without_the_ranking(member: Any, relation: str) -> None:
+    query = f"SELECT body <@> 'tea leaf' AS s FROM {relation}"
+    assert column(member, f"{query} ORDER BY s LIMIT 10") == sorted(filter(None, column(member, query)))[:10]
+
+
+def test_a_score_counts_all_rows_where_none_is_hidden(db: phantomdb.Database, member: Any) -> None:
+    db.sql("CREATE VIEW whole AS SELECT id, body FROM doc; GRANT SELECT ON whole TO member")
+    best = member.sql("SELECT id, body <@> 'tea' AS s FROM whole ORDER BY s LIMIT 10").fetchall()
+    scores = bm25(dict(db.sql("SELECT id, body FROM doc").fetchall()), "tea")
+    assert best == [(key, pytest.approx(-scores[key])) for key, _ in best] and len(best) == 10
+
+
+@pytest.mark.variants("sharded")
+def test_hidden_documents_change_no_score(opened: Any) -> None:
+    db = opened()
+    notes = db.collection("note")
+    notes.insert_many([{"_id": key, "body": "tea " * key + "leaf"} for key in range(1, 4)])
+    notes.create_index([("body", "text")])
+    notes.create_search_index({"definition": {"mappings": {"dynamic": True}}})
+    db.sql("""CREATE ROLE member; GRANT SELECT ON note TO member; ALTER TABLE note ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY few ON note USING (_id < 10)""")
+    seen = db.session(role="member").collection("note")
+
+    def scores() -> list[Any]:
+        found = list(seen.find({"$text": {"$search": "tea leaf"}}, {"s": {"$meta": "textScore"}}))
+        for operator in ("text", "phrase"):
+            search = {"$search": {operator: {"query": "tea leaf", "path": "body"}}}
+            found += seen.aggregate([search, {"$project": {"s": {"$meta": "searchScore"}}}])
+        return found
+
+    before = scores()
+    notes.insert_many([{"_id": key, "body": "tea with a secret"} for key in range(10, 30)])
+    assert scores() == before and len(before) == 9
 
 
 def test_a_search_takes_the_right_to_its_column(db: phantomdb.Database, member: Any) -> None:

@@ -62,6 +62,23 @@ def test_ctrl_c_ends_a_function_over_few_rows() -> None:
             db.sql(query.format("pg_sleep(0.05)")).fetchall()
 
 
+def test_duckdb_never_calls_back_on_the_main_thread(monkeypatch: pytest.MonkeyPatch) -> None:
+    """There it would swallow the error of a signal handler."""
+    from phantomdb.core.query.vector.connections import _Slot
+
+    threads = set()
+
+    def watched(method: Any) -> Any:
+        return lambda *arguments: threads.add(threading.current_thread()) or method(*arguments)
+
+    for name in ("__arrow_c_schema__", "__arrow_c_stream__"):
+        monkeypatch.setattr(_Slot, name, watched(getattr(_Slot, name)))
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE item AS SELECT generate_series(1, 50) AS n; SET phantomdb.executor = vector")
+        assert db.sql("SELECT sum(n) FROM item").scalar() == 1275
+    assert threads and threading.main_thread() not in threads
+
+
 def test_a_signal_handler_may_make_a_call_of_its_own(alarm: None) -> None:
     """The handler of a signal may make such a call while another one waits, and a failure is the call's own."""
     del alarm

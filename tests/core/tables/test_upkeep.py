@@ -380,6 +380,27 @@ def test_a_row_whose_expiry_is_extended_stays(house: House, monkeypatch: pytest.
 
 
 @pytest.mark.parametrize(
+    "statements",
+    [
+        "CREATE INDEX ON p (at) WITH (expire_after = '1 hour'); CREATE TABLE c (p int REFERENCES p)",
+        "CREATE TABLE c (p int REFERENCES p ON DELETE CASCADE); CREATE INDEX ON p (at) WITH (expire_after = '1 hour')",
+        "ALTER TABLE p ADD up int REFERENCES p; CREATE INDEX i ON p (at); ALTER INDEX i SET (expire_after = '1 hour')",
+    ],
+)
+def test_a_parent_cannot_expire_and_leave_its_children(statements: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE p (id int PRIMARY KEY, at timestamptz)")
+        with pytest.raises(phantomdb.errors.FeatureNotSupported, match="both expire and be referenced"):
+            db.sql(statements)
+
+
+@pytest.fixture
+def expiring_parents(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Allows them, since a database of 0.4.0 may have such tables."""
+    monkeypatch.setattr(constraints, "refuse_expiring_parent", lambda _table: None)
+
+
+@pytest.mark.parametrize(
     ("action", "children", "kept"),
     [
         (Action.NO_ACTION, [(1, 1)], 1),
@@ -389,6 +410,7 @@ def test_a_row_whose_expiry_is_extended_stays(house: House, monkeypatch: pytest.
     ],
 )
 @pytest.mark.parametrize("is_deferred", [False, True])
+@pytest.mark.usefixtures("expiring_parents")
 def test_the_sweeper_obeys_foreign_keys(
     house: House, action: Action, children: Any, kept: int, is_deferred: bool
 ) -> None:
@@ -414,6 +436,7 @@ def test_the_sweeper_obeys_foreign_keys(
 
 
 @pytest.mark.parametrize(("action", "left"), [(Action.CASCADE, 0), (Action.SET_NULL, 6)])
+@pytest.mark.usefixtures("expiring_parents")
 def test_a_table_that_refers_to_itself_is_swept(house: House, action: Action, left: int) -> None:
     """What becomes of the children of a row happens before their own turn comes."""
     table = house.table("t", {"id": INT, "at": TIMESTAMPTZ, "root": INT}, key=["id"])

@@ -1,6 +1,7 @@
-"""A statement stores what PostgreSQL 15 stores, or warns that it does not."""
+"""A statement stores what PostgreSQL 15 stores, or is refused."""
 
 import io
+from contextlib import nullcontext, suppress
 
 import pyarrow as pa
 import pytest
@@ -61,14 +62,14 @@ def test_a_repeated_cast_to_integer_refuses_a_bigint(session, text):
 
 @pytest.mark.parametrize("step", ["NEW.words := {}", "INSERT INTO log VALUES ({})", "PERFORM same({})"])
 @pytest.mark.parametrize("array", ["TG_ARGV", "TG_ARGV[0:]"])
-def test_the_arguments_of_a_trigger_warn_when_their_subscripts_shift(session, step, array):
+def test_the_arguments_of_a_trigger_are_not_stored_with_other_subscripts(session, step, array):
     session.sql(f"""CREATE TABLE note (words text[]); CREATE TABLE log (words text[]);
         CREATE FUNCTION same(a text[]) RETURNS text[] LANGUAGE plpgsql AS 'BEGIN RETURN a; END';
         CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN {step.format(array)}; RETURN NEW; END';
         CREATE TRIGGER keep BEFORE INSERT ON note FOR EACH ROW EXECUTE FUNCTION keep('a')""")
     for _ in range(4):
-        session.sql("INSERT INTO note VALUES (NULL)")
-        assert has_warned(session, "begins at 0") is (array == "TG_ARGV")
+        with pytest.raises(FeatureNotSupported, match="begins at 0") if array == "TG_ARGV" else nullcontext():
+            session.sql("INSERT INTO note VALUES (NULL)")
 
 
 def test_a_date_without_a_year_warns_on_each_run(session):
@@ -79,11 +80,11 @@ def test_a_date_without_a_year_warns_on_each_run(session):
     assert not session.notices
 
 
-def test_a_volatile_document_warns_where_each_field_computes_it(session):
+def test_a_call_with_effects_is_refused_where_each_field_would_repeat_it(session):
     call = "jsonb_populate_record(NULL::t, jsonb_build_object('id', nextval('s')))"
     assert session.sql(f"CREATE SEQUENCE s; SELECT id FROM {call}").scalar() == 1 and not session.notices
-    session.sql(f"SELECT {call}")
-    assert has_warned(session, "volatile argument")
+    assert state_of(session, f"SELECT {call}") == "0A000"
+    assert state_of(session, "CREATE VIEW v AS SELECT (nextval('s'), 1) < (1, 2)") == "0A000"
 
 
 def test_cascade_drops_a_field_and_keeps_the_other_values(session):
@@ -111,13 +112,13 @@ def test_extensions_compute_what_they_do_in_postgresql(session):
     assert state_of(session, "SELECT populate_record(NULL::lot, 'n=>0')") == "23514"
 
 
-def test_an_array_that_would_not_begin_at_one_gives_a_warning(session):
+def test_an_array_that_would_not_begin_at_one_is_refused(session):
     for subscript in (1, 1, 3, 3, 1):
         session.sql("UPDATE t SET marks = NULL")
-        session.sql("UPDATE t SET marks[?] = 7 WHERE id = 1", [subscript])
-        assert has_warned(session, "begins at 1") is (subscript == 3)
-    session.sql("DO 'DECLARE a int[]; BEGIN a[2] := 1; END'")
-    assert has_warned(session, "begins at 1")
+        with pytest.raises(FeatureNotSupported, match="subscript 3") if subscript == 3 else nullcontext():
+            session.sql("UPDATE t SET marks[?] = 7 WHERE id = 1", [subscript])
+    assert session.sql("UPDATE t SET marks[3] = 9 RETURNING marks").scalar() == [7, None, 9]
+    assert state_of(session, "DO 'DECLARE a int[]; BEGIN a[2:3] := ARRAY[1, 2]; END'") == "0A000"
 
 
 @pytest.mark.parametrize(("cell", "is_odd"), [(b' "cup"', True), (b'5" disk', True), (b'"5"" disk,"', False)])
@@ -168,11 +169,62 @@ def test_a_routine_that_postgresql_refuses_is_refused(session, text, state):
     assert state_of(session, f"CREATE {text}") == state
 
 
-def test_a_cursor_that_has_lost_its_row_gives_a_warning(session):
-    session.sql("BEGIN; DECLARE c CURSOR FOR SELECT * FROM t FOR UPDATE; FETCH c")
-    for is_lost in (False, True):
-        session.sql("UPDATE t SET id = id + 1 WHERE CURRENT OF c")
-        assert has_warned(session, "changed no row") is is_lost
+@pytest.mark.parametrize("move", ["WHERE CURRENT OF c", "WHERE id = 1"])
+def test_a_cursor_that_has_lost_its_row_changes_no_row_in_silence(session, move):
+    steps = f"UPDATE t SET id = 2 {move}; UPDATE t SET name = 'lost' WHERE CURRENT OF c"
+    block = f"DO $$ DECLARE c CURSOR FOR TABLE t; r record; BEGIN OPEN c; FETCH c INTO r; {steps}; END $$"
+    assert state_of(session, block) == "0A000"
+    assert state_of(session, f"BEGIN; DECLARE c CURSOR FOR TABLE t; FETCH c; {steps}") == "0A000"
+
+
+def test_a_cursor_does_not_pass_over_a_row_that_another_session_has_moved():
+    with phantomdb.open(":memory:") as db, db.session() as session:
+        db.sql("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
+        session.sql("BEGIN ISOLATION LEVEL READ COMMITTED; DECLARE c CURSOR FOR TABLE t; FETCH c")
+        db.sql("UPDATE t SET id = 2")
+        assert state_of(session, "UPDATE t SET n = 5 WHERE CURRENT OF c") == "0A000"
+
+
+def test_a_cursor_that_has_deleted_its_row_changes_none(session):
+    session.sql("BEGIN; DECLARE c CURSOR FOR TABLE t; FETCH c")
+    assert [session.sql("DELETE FROM t WHERE CURRENT OF c").row_count for _ in range(2)] == [1, 0]
+
+
+@pytest.mark.parametrize(
+    ("result", "body", "call"),
+    [
+        ("TABLE (id int, price numeric)", "RETURN QUERY SELECT 19.99, 7", "f()"),
+        ("SETOF int", "RETURN QUERY EXECUTE 'SELECT 1.5::float8'", "f()"),
+        ("SETOF date", "RETURN QUERY SELECT now()", "f()"),
+        ("SETOF text", "RETURN QUERY SELECT 1", "f()"),
+        ("SETOF int[]", "RETURN QUERY SELECT ARRAY[1.5]", "f()"),
+        ("SETOF record", "RETURN QUERY SELECT 1.25", "f() AS r (a numeric(3, 1))"),
+        ("SETOF t", "RETURN NEXT ROW(1.5, 'a'::text, '{}'::int[])", "f()"),
+        ("record", "RETURN ROW(19.99, 7)", "f() AS r (id int, price numeric)"),
+    ],
+)
+def test_a_routine_does_not_convert_the_columns_that_it_returns(session, result, body, call):
+    session.sql(f"CREATE FUNCTION f() RETURNS {result} LANGUAGE plpgsql AS $$ BEGIN {body}; END $$")
+    assert state_of(session, f"SELECT * FROM {call}") == "42804"
+
+
+@pytest.mark.parametrize(
+    ("own", "other"),
+    [("text", "varchar"), ("jsonb", "json"), ("positive", "int"), ("int", "positive"), ("oid", "int8")],
+)
+def test_a_statement_never_takes_another_overload(session, own, other):
+    session.sql(f"CREATE FUNCTION f({own}) RETURNS int RETURN 1; DROP FUNCTION IF EXISTS f({other})")
+    for text in ("DROP FUNCTION {}", "ALTER FUNCTION {} RENAME TO g", "GRANT EXECUTE ON FUNCTION {} TO PUBLIC"):
+        assert state_of(session, text.format(f"f({other})")) == "42883"
+    with suppress(FeatureNotSupported):
+        session.sql(f"CREATE OR REPLACE FUNCTION f({other}) RETURNS int RETURN 2")
+    assert session.sql(f"SELECT f('5'::{own})").scalar() == 1
+    session.sql(f"DROP FUNCTION f({own})")
+
+
+def test_a_change_of_columns_that_breaks_a_use_of_whole_rows_is_refused(session):
+    session.sql("CREATE TABLE u (a int, b int); CREATE VIEW v AS SELECT u = ROW(1, 2) AS same FROM u")
+    assert state_of(session, "ALTER TABLE u ADD c int") == "2BP01"
 
 
 def test_with_before_a_recursive_union_is_refused_by_its_name(session):
@@ -210,6 +262,8 @@ def test_a_trigger_that_chooses_another_partition_is_refused(session, body):
         ("(nextval('s'), 1) >= (0.5, 2)", True),
         ("(nextval('s'), 1) > (NULL, 0)", None),
         ("next_pair() = ROW(1, 1)", True),
+        ("next_pair() IS NULL", False),
+        ("next_pair() IS NOT NULL", True),
         ("next_pair() < ROW(1, 2)::pair", True),
         ("next_pair() IS DISTINCT FROM ROW(1, 1)::pair", False),
     ],

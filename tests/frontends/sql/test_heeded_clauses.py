@@ -36,6 +36,9 @@ def test_on_conflict_takes_the_widest_index_that_is_implied(sql: SqlSession, pre
         ("INSERT INTO item VALUES (1) ON CONFLICT (name) WHERE id > 4 DO NOTHING", "42P10"),
         ("ALTER TABLE item ALTER nothing SET STATISTICS 5", "42703"),
         ("ALTER TABLE ONLY part DROP b", "42P16"),
+        ("ALTER TABLE ONLY part ADD c int", "42P16"),
+        ("ALTER TABLE ONLY part ALTER b SET DEFAULT 1", "0A000"),
+        ("CREATE TABLE turned (b int, a int); ALTER TABLE part ATTACH PARTITION turned FOR VALUES IN (1)", "0A000"),
         ("SELECT rank() FILTER (WHERE id = 2) OVER () FROM item", "0A000"),
     ],
 )
@@ -43,17 +46,6 @@ def test_a_clause_that_cannot_hold_is_refused(sql: SqlSession, statement: str, c
     with pytest.raises(QueryError) as raised:
         sql.execute(statement)
     assert raised.value.sqlstate == code
-
-
-def test_only_warns_when_it_reaches_partitions(sql: SqlSession) -> None:
-    sql.execute("ALTER TABLE ONLY part ALTER b SET DEFAULT 1")
-    assert any("ONLY has no effect" in notice for notice in sql.notices)
-
-
-def test_replacing_the_function_of_another_type_warns(sql: SqlSession) -> None:
-    sql.execute("CREATE FUNCTION f(oid) RETURNS int RETURN 1")
-    sql.execute("CREATE OR REPLACE FUNCTION f(bigint) RETURNS int RETURN 2")
-    assert any("is replaced" in notice for notice in sql.notices)
 
 
 def test_a_variable_has_its_collation(sql: SqlSession) -> None:

@@ -1,4 +1,4 @@
-"""What PostgreSQL 15 cannot judge: the UUIDs of version 18, the limits of xmin, and own configurations in programs."""
+"""What PostgreSQL 15 cannot judge: the UUIDs of version 18, the lack of xmin, and own configurations in programs."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import DatetimeOutOfRange, FeatureNotSupported
+from phantomdb.core.errors.statements import DatetimeOutOfRange
 from tests.support.paths import ROOT
 
 
@@ -51,17 +51,13 @@ def test_two_quoted_literals_are_not_taken_for_points_or_cubes(db: phantomdb.Dat
     assert db.sql("SELECT 'a' <-> 'b', '[1,0]' <=> '[0,1]'").fetchall() == [("'a' <-> 'b'", 1)]
 
 
-def test_xmin_serves_optimistic_locking_and_tells_no_order(db: phantomdb.Database) -> None:
+@pytest.mark.parametrize(
+    "text", ["SELECT xmin FROM t", "UPDATE t SET n = 1 WHERE t.xmin = 5", "DELETE FROM t RETURNING xmin"]
+)
+def test_xmin_is_refused_with_advice(db: phantomdb.Database, text: str) -> None:
     db.sql("CREATE TABLE t (id int PRIMARY KEY, n int)")
-    version = db.sql("INSERT INTO t VALUES (1, 0) RETURNING xmin").scalar()
-    for _ in range(6):  # the later runs take fast paths
-        update = "UPDATE t SET n = n + 1 WHERE id = ? AND xmin = ? RETURNING xmin"
-        [(newer,)], lost = db.sql(update, [1, version]).fetchall(), db.sql(update, [1, version]).fetchall()
-        version = db.sql("SELECT xmin FROM t WHERE id = 1").scalar()
-        assert not lost and version == newer
-    for text in ("xmin::text::bigint", "xmin > 5", "xmin BETWEEN 1 AND 5"):
-        with pytest.raises(FeatureNotSupported, match="checksum"):
-            db.sql(f"SELECT {text} FROM t")
+    with pytest.raises(phantomdb.errors.UndefinedColumn, match="count a version in a column"):
+        db.sql(text)
 
 
 @pytest.mark.slow

@@ -467,12 +467,3 @@ def test_an_installed_frontend_is_found(monkeypatch: pytest.MonkeyPatch) -> None
         lambda **given: [Entry] if given == {"group": "phantomdb.frontends", "name": "other"} else [],
     )
     assert frontend.__wrapped__("other") == "installed"
-
-
-@pytest.mark.parametrize(("columns", "warns"), [("a int, b int", False), ("b int, a int", True)])
-def test_attaching_warns_if_it_changes_the_order_of_columns(db, columns, warns) -> None:
-    with db.session() as session:
-        sql = SqlSession(session)
-        sql.execute(f"CREATE TABLE whole (a int, b int) PARTITION BY LIST (a); CREATE TABLE part ({columns})")
-        sql.execute("ALTER TABLE whole ATTACH PARTITION part DEFAULT")
-        assert any("order" in notice for notice in sql.notices) == warns

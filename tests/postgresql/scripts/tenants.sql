@@ -61,7 +61,9 @@ SELECT conname, confmatchtype::text, confdelsetcols, pg_get_constraintdef(oid) F
 SELECT match_option::text FROM information_schema.referential_constraints
   WHERE constraint_schema = 'shop' ORDER BY constraint_name;
 
--- The partitions of a table may have their columns in another order.
+-- In a dump, the partitions of a table may have their columns in another order.
+SET check_function_bodies = off;
+SET row_security = off;
 CREATE TABLE shop.note (tenant int, author int,
   FOREIGN KEY (tenant, author) REFERENCES shop.author ON DELETE SET NULL (author)) PARTITION BY LIST (tenant);
 CREATE TABLE shop.note_1 (author int, tenant int,

@@ -99,7 +99,6 @@ class Lowered(Struct, frozen=True):
     parameters: tuple[object, ...]  # for $1, $2, ...
     fixed_scales: Mapping[int, int]  # of the numerics without a declared one, by position
     varying: tuple[int, ...]  # the positions of the other such numerics, whose scales follow the query's columns
-    is_linear: bool  # one scan and only cheap functions: the time follows from the row count
     takes_top_rows: bool  # somewhere it has ORDER BY with LIMIT or OFFSET, over rows that are no groups
 
 
@@ -117,8 +116,7 @@ def lower(query: Query, environment: Environment) -> Lowered:
         printer.expressions.definitions = column_definitions(scaled.tree)
         outputs = [(column.id, f"r{position}") for position, column in enumerate((*query.columns, *varying.values()))]
         sql, values = _numbered(printer.select(scaled.tree, outputs), printer.expressions.values)
-        is_linear = len(printer.tables) == 1 and not (printer.makes_rows or environment.asks_context)
-        return Lowered(sql, tuple(printer.tables), values, fixed, tuple(varying), is_linear, printer.takes_top_rows)
+        return Lowered(sql, tuple(printer.tables), values, fixed, tuple(varying), printer.takes_top_rows)
     except RecursionError:
         raise StatementTooComplex from None
 
@@ -150,7 +148,6 @@ class _Printer(Struct, dict=True):
     tables: list[InputTable] = field(default_factory=list)
     names: int = 0  # how many of x1, x2, ... are in use
     depth: int = 0
-    makes_rows: bool = False  # the query produces rows beyond those it scans
     takes_top_rows: bool = False
 
     def __post_init__(self) -> None:
@@ -456,7 +453,6 @@ class _Printer(Struct, dict=True):
         return f"SELECT {distinct}* FROM ({left}) {outer} WHERE {test} (SELECT 1 FROM ({right}) {inner} WHERE {same})"
 
     def with_tables(self, node: With) -> str:
-        self.makes_rows = True
         recursive = "RECURSIVE " if any(table.recursive is not None for table in node.tables) else ""
         tables = ", ".join(self.common_table(table) for table in node.tables)
         return f"WITH {recursive}{tables} SELECT *{self.source(node.input)}"
@@ -495,7 +491,6 @@ class _Printer(Struct, dict=True):
     def table_function(self, node: TableFunction) -> str:
         """Lists unnested side by side; rows computed here when the arguments are constant and only Python knows the
         function."""
-        self.makes_rows = True
         resolved = self.table_overload(node)
         arguments = [self.print(argument) for argument in node.arguments]
         if (
@@ -517,7 +512,6 @@ class _Printer(Struct, dict=True):
 
     def project_set(self, node: ProjectSet) -> str:
         """DuckDB reads several lists side by side, too. A single function is a lateral join, which may need no list."""
-        self.makes_rows = True
         if len(node.functions) == 1:
             return f"SELECT * FROM {self.join(Join(JoinKind.CROSS, node.input, node.functions[0], is_lateral=True))}"
         lists = [

@@ -133,7 +133,9 @@ def populated_value(
     if function in POPULATING_SEVERAL:
         document = bind_set_call(binder, _function("array_elements", document), [document], position)
     elif facts(document).traits & EFFECTS:
-        document = builder.with_warning(document, f"{function}() repeats its volatile argument; call it in FROM")
+        raise FeatureNotSupported(
+            f"{function}() would repeat the effects of its argument for each field; call it in FROM", position=position
+        )
     is_null = plan.Call(BOOL, "and", (builder.parts(base).is_null, plan.Call(BOOL, "is null", (document,))))
     fields = [_field(builder, document, name, type_, base) for name, type_ in zip(row.names, row.types, strict=True)]
     return builder.row(base.type, _within_domains(binder.queries.names.catalog, fields, row), is_null)

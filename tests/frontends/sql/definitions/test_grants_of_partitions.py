@@ -20,6 +20,7 @@ GRANTED = """SELECT has_table_privilege('clerk', oid, 'select'), has_table_privi
 
 def test_grants_outlast_attaching_changes_of_columns_and_detaching() -> None:
     with sql_database(SETUP) as sql:
+        sql.execute("SET check_function_bodies = off; SET row_security = off")  # only a dump may reorder the columns
         for text in (
             "ALTER TABLE whole ATTACH PARTITION part FOR VALUES IN (1)",
             "ALTER TABLE part ADD CHECK (c > 0)",

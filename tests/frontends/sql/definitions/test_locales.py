@@ -95,24 +95,37 @@ def test_indexes_serve_the_order_and_patterns(shop: ProgramSession) -> None:
 
 
 @pytest.mark.parametrize(
-    ("options", "allowed_format", "last", "warns"),
+    ("options", "last"),
     [
-        ("LOCALE 'de_DE@euro'", 6, "Z", False),
-        ("LOCALE_PROVIDER icu ICU_LOCALE 'de-DE' LOCALE 'C'", 6, "Z", False),
-        ("LOCALE 'de_DE.utf8' LC_COLLATE 'C.UTF-8'", 6, "ä", False),
-        ("LOCALE 'de_DE.utf8' TEMPLATE main", 6, "ä", True),
-        ("LOCALE 'de_DE.utf8'", 5, "ä", True),
+        ("LOCALE 'de_DE@euro'", "Z"),
+        ("LOCALE_PROVIDER icu ICU_LOCALE 'de-DE' LOCALE 'C'", "Z"),
+        ("LOCALE 'de_DE.utf8' LC_COLLATE 'C.UTF-8'", "ä"),
     ],
 )
-@pytest.mark.own_store("it sets and reads its format")
-def test_a_locale_is_obeyed_or_gives_a_warning(options: str, allowed_format: int, last: str, warns: bool) -> None:
+@pytest.mark.own_store("it reads its format")
+def test_a_locale_is_obeyed(options: str, last: str) -> None:
     with phantomdb.open(":memory:") as db:
-        db.store.allowed_format = lambda: allowed_format
         session = db.session()
         session.sql(f"CREATE DATABASE one {options}")
-        assert bool(session.notices) is warns and (db.store.format == 6) is (last == "Z")
+        assert not session.notices and (db.store.format == 6) is (last == "Z")
         session.sql("CREATE DATABASE two TEMPLATE one")
         assert db.session("two").sql("SELECT greatest('ä', 'Z')").scalar() == last
+
+
+@pytest.mark.parametrize(
+    ("options", "allowed_format", "advice"),
+    [
+        ("LOCALE 'de_DE.utf8' TEMPLATE main", 6, "template0"),
+        ("LOCALE 'de_DE.utf8'", 5, "finalize"),
+        ("CONNECTION LIMIT 2", 5, "finalize"),
+    ],
+)
+@pytest.mark.own_store("it sets its format")
+def test_an_option_that_would_not_hold_is_refused(options: str, allowed_format: int, advice: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.store.allowed_format = lambda: allowed_format
+        with pytest.raises(phantomdb.PhantomError, match=advice):
+            db.sql(f"CREATE DATABASE one {options}")
 
 
 def test_an_unknown_locale_is_refused() -> None:

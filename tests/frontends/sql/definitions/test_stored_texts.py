@@ -63,7 +63,7 @@ MIGRATIONS = [
     "ALTER TABLE log RENAME x TO z",
     "ALTER TABLE log ADD z int",
     "ALTER TABLE log RENAME x TO z; ALTER TABLE log DETACH PARTITION rest",
-    "ALTER TABLE log ATTACH PARTITION loose FOR VALUES IN (2)",
+    "SET check_function_bodies = off; SET row_security = off; ALTER TABLE log ATTACH PARTITION loose FOR VALUES IN (2)",
     "ALTER TABLE other.b RENAME id TO z; ALTER SCHEMA other RENAME TO far",
     "ALTER VIEW short RENAME x TO z",
     "CREATE OR REPLACE VIEW short AS SELECT id, x, 0 AS y FROM a",

@@ -27,14 +27,6 @@ def test_notices_reach_the_program(sql: SqlSession) -> None:
     assert sql.notices == ["%2 is %t, <NULL>", "%1 is %f, <NULL>"]
 
 
-def test_a_function_may_be_named_by_another_type_of_text_as_in_earlier_releases(sql: SqlSession) -> None:
-    sql.execute("CREATE FUNCTION f(text) RETURNS int RETURN 1; DROP FUNCTION IF EXISTS f(varchar)")
-    sql.execute("ALTER FUNCTION f(name) RENAME TO g; GRANT EXECUTE ON FUNCTION g(varchar) TO PUBLIC")
-    assert sql.execute("SELECT g('a')").fetchall() == [(1,)]
-    sql.execute("DROP FUNCTION g(varchar)")
-    assert sql.execute("SELECT to_regproc('g')").fetchall() == [(None,)]
-
-
 def test_a_repeated_block_is_compiled_once(sql: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
     block = "DO $$ DECLARE n int := 1; BEGIN n := n + 1; UPDATE item SET grp = grp + n WHERE id = 1; END $$"
     sql.execute(block)
