@@ -1,7 +1,7 @@
 """What only a newer format of a folder may have in its catalog, since older releases take it for corruption.
 
-Release 799e944 reads nothing of format 3 (_CLASSES, _FIELDS), release f251e1f nothing of format 5, and release
-8c120bf nothing of format 6.
+Release 799e944 reads nothing of format 3 (_CLASSES, _FIELDS), release f251e1f nothing of format 5, release
+8c120bf nothing of format 6, and release 58bb956 nothing of format 8.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from msgspec.structs import fields, replace
 
 from phantomdb.core.catalog.objects import Function, Table, View
 from phantomdb.core.roles import PREDEFINED
-from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_ROLES, FORMAT_OF_TYPES
+from phantomdb.core.storage.limits import FORMAT_OF_BACKLOGS, FORMAT_OF_DEFINITIONS, FORMAT_OF_ROLES, FORMAT_OF_TYPES
 from phantomdb.core.types import Kind, Type
 from phantomdb.core.types.index import NARROW, RESERVED, STORED_NAMES
 
@@ -114,6 +114,7 @@ _FIELDS_6 = {
     "Table": frozenset({"stemmer", "has_unquoted_texts"}),
     "Column": frozenset({"has_other_stems"}),
 }
+_FIELDS_8 = {"Column": frozenset({"has_namesake"})}
 # Built-in functions and types that came after 8c120bf. A program may have had a function of such a name before.
 NEWER_FUNCTIONS = frozenset(
     """uuidv4 uuidv7 uuid_extract_timestamp uuid_extract_version pg_export_snapshot pg_ls_tmpdir point
@@ -198,9 +199,11 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
             waiting += item[1:]
             if item[0] not in _TELLING:
                 continue
-            if (part := _newer_member(item) or _part_among(item, _CLASSES_6, _FIELDS_6)) is not None:
-                return FORMAT_OF_DEFINITIONS, part
-            if (newer := _of_format_3_or_5(item)) is not None and (found is None or newer[0] > found[0]):
+            if (part := _part_among(item, frozenset(), _FIELDS_8)) is not None:
+                return FORMAT_OF_BACKLOGS, part
+            part = _newer_member(item) or _part_among(item, _CLASSES_6, _FIELDS_6)
+            newer = _of_format_3_or_5(item) if part is None else (FORMAT_OF_DEFINITIONS, part)
+            if newer is not None and (found is None or newer[0] > found[0]):
                 found = newer
     return found
 

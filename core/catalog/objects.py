@@ -188,6 +188,7 @@ class Column(PublicStruct, frozen=True):
     collation: str = ""  # the name of one by code point, as declared; any other is part of the type
     element_domain: int | None = None  # id of the domain of which it is an array
     has_other_stems: bool = False  # its values may be of another stemmer than the table's
+    has_namesake: bool = False  # GraphQL had a field of its name when it was added or renamed
 
 
 ROW_ID = 0  # column id of the hidden key; a user's columns begin at 1

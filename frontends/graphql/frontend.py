@@ -53,6 +53,7 @@ from phantomdb.frontends.graphql.lifting import with_locations
 from phantomdb.frontends.graphql.limits import LIMITS, Limits, narrowed, stricter
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
 from phantomdb.frontends.graphql.planning.compiler import CompiledField, Run
+from phantomdb.frontends.graphql.schema.additions import derives
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 
@@ -145,6 +146,7 @@ class GraphqlFrontend:
     """The entry point in the group phantomdb.frontends."""
 
     name = "graphql"
+    derives = staticmethod(derives)  # SQL asks it before a new column gets its name
 
     def session(self, session: Session) -> GraphqlSession:
         return GraphqlSession(session)

@@ -35,7 +35,7 @@ class Tags(Struct, frozen=True):
 
 @lru_cache(1 << 14)
 def tags_of(comment: str) -> Tags:
-    """Other words after @omit mean nothing, so that a comment which was written for PostGraphile hides no table."""
+    """Other words after @omit mean nothing, such as PostGraphile's `all` and `filter`, which hide no table there."""
     lines, values = [], dict[str, str]()
     for line in comment.split("\n"):
         before, *parts = _TAG.split(line.strip())
@@ -50,6 +50,6 @@ def tags_of(comment: str) -> Tags:
         values.get("reverseName", ""),
         values.get("manyName", ""),
         values["deprecated"] or "No longer supported" if "deprecated" in values else None,
-        _VERBS | {READ} if values.get("omit") == "" else _VERBS.intersection(words),
+        _VERBS | {READ} if values.get("omit") == "" or READ in words else _VERBS.intersection(words),
         "object" in values,
     )

@@ -12,7 +12,8 @@ the name of the target "By" the columns (airlineByCode). A relation to many rows
 give other names (comments.py), and additions.py adds the fields that must take no name from these.
 
 Derived names may collide: the table member_groups and the groups of member are both memberGroups. The older of the two,
-by its id in the catalog, keeps the name; the other gets a number at its end.
+by its id in the catalog, keeps the name; the other gets a number at its end. A column has no such id: it
+records whether it has come second (`has_namesake`).
 """
 
 from __future__ import annotations
@@ -471,7 +472,8 @@ def _names(columns: Iterable[str], tags: Iterable[Tags]) -> list[str]:
 
 def column_names(table: Table) -> list[str]:
     """The names of the attributes for the table's columns."""
-    return _names([column.name for column in table.columns], [tags_of(column.comment) for column in table.columns])
+    wanted = [column.name + "2" * column.has_namesake for column in table.columns]
+    return _names(wanted, [tags_of(column.comment) for column in table.columns])
 
 
 def _add_columns(entity: Entity) -> None:

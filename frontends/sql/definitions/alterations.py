@@ -56,6 +56,7 @@ from phantomdb.frontends.sql.definitions.composites import alter_attributes, ren
 from phantomdb.frontends.sql.definitions.domains import bind_rename_check
 from phantomdb.frontends.sql.definitions.exclusions import bind_constraint_of
 from phantomdb.frontends.sql.definitions.indexes import expiry
+from phantomdb.frontends.sql.definitions.namesakes import with_fields_kept
 from phantomdb.frontends.sql.definitions.nodes import (
     QualifiedName,
     Written,
@@ -262,6 +263,7 @@ def _add_column(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[
         bound = bind_column(ddl, node, x.Columns.of(of))
         missing, is_constant = x.constant(bound.default) if bound.default is not None else (None, True)
         change = add_column(catalog, table, bound, missing, fill=not is_constant)
+        change = change._replace(catalog=with_fields_kept(ddl, change.catalog, table, name))
         is_all_null = missing is None and not change.work
         return filled.with_sequences(ddl.names, table, change)
 
@@ -493,7 +495,8 @@ def bind_rename_part(ddl: DdlContext, node: pg.RenameStmt) -> None:
     rename = rename_column if kind == "OBJECT_COLUMN" else rename_constraint
 
     def apply(catalog: Catalog) -> Change:
-        return Change(rename(catalog, relation.id, old, new))
+        renamed = rename(catalog, relation.id, old, new)
+        return Change(with_fields_kept(ddl, renamed, relation.id, new) if kind == "OBJECT_COLUMN" else renamed)
 
     ddl.add(partial(with_whole_rows_followed, ddl, relation.id, apply) if kind == "OBJECT_COLUMN" else apply)
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import random
+import tarfile
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -11,6 +13,7 @@ from graphql import validate_schema
 import phantomdb
 from phantomdb.frontends.graphql.schema.names import field_name, spelled, type_name
 from tests.support.graphql import data_of, graphql_database
+from tests.support.paths import TESTS
 
 pytestmark = pytest.mark.variants("lowest", "newest")
 
@@ -187,3 +190,61 @@ def test_random_names_stay_distinct_and_stable(seed: int) -> None:
                 db.collection(entity.relation.name).insert_one(dict(zip(names, values, strict=True)))
                 asked = f"{{ {entity.name} {{ {' '.join(entity.attributes)} }} }}"
                 assert list(data_of(db, asked)[entity.name][0].values()) == values
+
+
+LINKED = """CREATE TABLE person (id integer PRIMARY KEY); INSERT INTO person VALUES (1);
+CREATE TABLE issue (id integer PRIMARY KEY, author_id integer REFERENCES person, open int4range, note text);
+INSERT INTO issue VALUES (5, 1, '[1,3)');
+CREATE VIEW recent AS SELECT id, author_id FROM issue;
+CREATE FUNCTION issue_size(issue) RETURNS integer STABLE LANGUAGE sql AS 'SELECT 2'"""
+KEPT = "{ issue { author { id issue { id } issueAggregate { count } recent { id } } size openObject { lower } } }"
+
+
+@pytest.mark.parametrize(
+    ("table", "change", "field"),
+    [
+        ("issue", "ADD author text", "author2"),
+        ("issue", "RENAME note TO author", "author2"),
+        ("issue", "ADD size integer", "size2"),
+        ("issue", "ADD open_object text", "openObject2"),
+        ("person", "ADD issue text", "issue2"),
+        ("person", "ADD issue_aggregate text", "issueAggregate2"),
+        ("person", "ADD recent text", "recent2"),
+        ("issue", "ADD person text", "person"),
+        ("issue", "DROP note, ADD note text", "note"),
+    ],
+)
+def test_a_new_column_takes_no_name_from_a_field(table: str, change: str, field: str) -> None:
+    with graphql_database(LINKED) as db:
+        before = data_of(db, KEPT)
+        db.sql(f"ALTER TABLE {table} {change}")
+        assert data_of(db, KEPT) == before
+        assert data_of(db, f"{{ {table} {{ {field} }} }}") == {table: [{field: None}]}
+
+
+def test_a_column_that_has_come_second_keeps_its_number_until_it_is_named(tmp_path: Path) -> None:
+    """The sample has LINKED, and then ALTER TABLE issue ADD author text."""
+    with tarfile.open(TESTS / "samples" / "names-format-8.tar.xz") as sample:
+        sample.extractall(tmp_path, filter="data")
+    assert (tmp_path / "db" / "FORMAT").read_text().startswith("8")
+    with phantomdb.open(tmp_path / "db") as db:
+        assert data_of(db, "{ issue { author { id } author2 } }") == {"issue": [{"author": {"id": 1}, "author2": None}]}
+        db.sql("COMMENT ON COLUMN issue.author IS '@name imported'")
+        assert data_of(db, "{ issue { imported } }") == {"issue": [{"imported": None}]}
+        db.sql("COMMENT ON COLUMN issue.author IS NULL; ALTER TABLE issue RENAME author TO writer")
+        assert data_of(db, "{ issue { writer } }") == {"issue": [{"writer": None}]}
+
+
+def test_the_log_says_what_a_junction_with_a_many_name_lacks(caplog: pytest.LogCaptureFixture) -> None:
+    with graphql_database(f"""{LINKED};
+        CREATE TABLE watcher (id serial PRIMARY KEY, a integer REFERENCES person, b integer REFERENCES issue);
+        COMMENT ON CONSTRAINT watcher_b_fkey ON watcher IS '@manyName watched'""") as db:
+        assert db.graphql("{ person { watched { id } } }").errors
+        assert '"@manyName watched": "watcher" is no junction table, which needs a UNIQUE' in caplog.text
+        db.sql("ALTER TABLE watcher ADD UNIQUE (a, b)")
+        assert data_of(db, "{ person { watched { id } } }") == {"person": [{"watched": []}]}
+
+
+def test_postgraphile_s_word_for_hiding_a_column_hides_it() -> None:
+    with graphql_database(f"{LINKED}; COMMENT ON COLUMN issue.note IS '@omit read,update'") as db:
+        assert db.graphql("{ issue { note } }").errors[0]["extensions"]["code"] == "GRAPHQL_VALIDATION_FAILED"
