@@ -19,6 +19,8 @@ from enum import Enum
 from typing import Annotated, Any, Literal, NamedTuple
 from uuid import UUID
 
+import msgspec
+
 from phantomdb.core import values as v
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.python_functions.declarations import TYPES
@@ -71,7 +73,7 @@ _BY_ARROW_CLASS = {
     "TimestampArray": v.TIMESTAMP,
 }
 _ITERATORS = (collections.abc.Iterator, collections.abc.Iterable, collections.abc.Generator)
-_VALIDATING = ("pydantic", "annotated_types", "msgspec")  # the packages of constraints
+_VALIDATING = ("pydantic", "annotated_types")  # the packages of constraints
 
 
 class Hint(NamedTuple):
@@ -168,7 +170,8 @@ def says_more(annotation: object, *, is_row: bool = False) -> bool:
 
 
 def is_constraint(part: object) -> bool:
-    return type(part).__module__.startswith(_VALIDATING) or hasattr(part, "__get_pydantic_core_schema__")
+    is_foreign = type(part).__module__.startswith(_VALIDATING) or isinstance(part, msgspec.Meta)
+    return is_foreign or hasattr(part, "__get_pydantic_core_schema__")
 
 
 def hint_of(annotation: object) -> Hint:

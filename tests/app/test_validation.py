@@ -369,6 +369,23 @@ def test_functions_for_sql_are_validated() -> None:
                 db.sql(f"SELECT {call}").fetchall()
 
 
+def test_rows_of_a_struct_and_of_a_model_have_their_fields_as_columns() -> None:
+    class Point(msgspec.Struct):
+        x: int
+
+    def points() -> Iterator[Point]:
+        yield Point(1)
+
+    def guests() -> Iterator[Guest]:
+        yield from (Guest(full_name="A"), {"full_name": "B"}, ("C", 1, "there"))
+
+    with phantomdb.open(":memory:") as db:
+        db.create_function("points", points)
+        db.create_function("guests", guests)
+        found = db.sql("SELECT x, full_name, home FROM points(), guests()").fetchall()
+        assert found == [(1, "A", "here"), (1, "B", "here"), (1, "C", "there")]
+
+
 def test_a_constraint_is_checked_or_refused_wherever_it_stands() -> None:
     class Sum:
         def step(self, number: PositiveInt) -> None: ...
