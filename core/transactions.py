@@ -124,8 +124,8 @@ class Transaction(KeyTransaction, TransactionMethods):
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if kind is None and self.core.is_open:
-            self.commit()
+        if kind is None and (self.core.is_open or self._block is not None):
+            self.commit()  # which raises if another has ended the transaction, as pg_terminate_backend() does
         else:
             self.rollback()
 

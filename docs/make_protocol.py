@@ -101,7 +101,8 @@ Further pages specify [values and errors](protocol-values.md), and [failover and
 - A connection is a session, and its first call is `hello`. The answer has the version that will be used. A wrong key
   gets `unauthorized`, and a client of a release before 0.4.0 `invalid_argument`.
 - The calls of one connection run one after the other and are answered in order, so a client may send up to 10,000
-  before it reads.
+  before it reads. Set `ZMQ_RCVHWM` to 0 for that: with heartbeats and a full receive queue, libzmq 4.3.5 aborts the
+  client's process.
 - Transactions, cursors, files and subscriptions end with their connection.
 - ZeroMQ reconnects by itself, into a new session: after `ZMQ_EVENT_DISCONNECTED`, send `hello` again.
 
@@ -113,11 +114,12 @@ Further pages specify [values and errors](protocol-values.md), and [failover and
 - **rows** are nil for a statement that returns none, and the row count is -1 if nothing is counted. Arrow's columns of
   JSON have the [encoding of documents](../formats.md#rows).
 - **cursor** is nil unless the result has further pages, of up to 10,000 rows, 1,000 documents or about 8 MB. Pass it to
-  `next` for each, or to `forget`.
+  `next` for each, or to `forget`. `next` of a cursor that has ended or failed, or is of an earlier connection, gets
+  `undefined_cursor`.
 - **state** is 1 after BEGIN, 2 if that transaction has failed, else 0. Errors carry it, too. 4 is added if the session
   has temporary objects, locks or cursors. So are 8 for locks or prepared statements that outlast a
   rollback, 16 if a commit may leave such state, 64 if a call with a cursor has committed writes, and 128 if the
-  transaction has taken or released a lock of the session.
+  transaction has taken or released an advisory lock.
 - **statement** names the text for `run` on this connection. It is nil beyond 1,000 statements or 16,384 characters.
 - **settings** is present after SET or the like, for `hello` on a new connection.
 

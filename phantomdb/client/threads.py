@@ -47,10 +47,10 @@ class Threads(Source):
 
     def thread(self) -> _Thread:
         """Returns the calling thread, which owns the blocks of its transactions."""
+        if type(self._local) is not threading.local:  # gevent has patched this process since
+            self._local = threading.local()
         thread: _Thread | None = getattr(self._local, "thread", None)
         if thread is None:
-            if type(self._local) is not threading.local:  # gevent has patched this process since
-                self._local = threading.local()
             shared = self._pool.settings
             thread = self._local.thread = _Thread(None if shared is None else CallerSettings(shared))
         return thread

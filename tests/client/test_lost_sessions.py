@@ -246,7 +246,7 @@ def test_a_new_session_waits_for_a_server_that_is_away(
 
     async def work() -> None:
         async with phantomdb.aio.connect(relay.url) as db:
-            await db.sql("SELECT 1")  # this task keeps the only connection
+            await db.sql("BEGIN")  # so the transaction needs another connection
             monkeypatch.setattr(Dialer, "dial", refused_twice)
             await db.run(lambda txn: txn.sql("INSERT INTO item VALUES (1, 0)"))
 
@@ -254,6 +254,7 @@ def test_a_new_session_waits_for_a_server_that_is_away(
         asyncio.run(work())
     else:
         with phantomdb.connect(relay.url) as db:
+            db.sql("BEGIN")
             monkeypatch.setattr(Dialer, "dial", refused_twice)
             db.run(lambda txn: txn.sql("INSERT INTO item VALUES (1, 0)"))
     assert served.ids() == [1] and not refusals

@@ -13,6 +13,8 @@ import phantomdb
 from phantomdb import dbapi
 from phantomdb.client import rows
 from phantomdb.client.errors import AnswerLost, ConnectionLost, TransactionLost
+from phantomdb.protocol.answers import Rows
+from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.server.node import calls, paging
 from tests.support.server.relays import Relay, Served
 
@@ -169,3 +171,22 @@ def test_awaited_results_are_fetched_in_pages(relay: Relay, query: str) -> None:
         assert whole.fetchall() == ALL
 
     asyncio.run(program())
+
+
+def test_next_of_an_unknown_or_failed_cursor_is_an_error(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
+    def failing_pages(*_: object):
+        yield [(1,)]
+        raise phantomdb.errors.LimitExceeded
+
+    monkeypatch.setattr(paging, "_pages", failing_pages)
+    with phantomdb.connect(served.url) as db:
+        connection = db._connection()
+        cursor = Rows.of(BLOCKING.finish(connection.call("sql", "SELECT id FROM item WHERE id > 0 FOR UPDATE"))).rest
+        for number, code in (
+            (cursor + 1, "undefined_cursor"),
+            (cursor, "limit_exceeded"),
+            (cursor, "undefined_cursor"),
+        ):
+            with pytest.raises(phantomdb.PhantomError) as caught:
+                BLOCKING.finish(connection.call("next", number))
+            assert caught.value.code == code

@@ -307,3 +307,27 @@ def test_a_feed_that_is_not_entered_has_the_changes_since_it_was_made():
             feed.close()
 
     awaited(test)
+
+
+# -------------------------------------------------------------------- the end of a transaction
+
+
+def test_a_block_whose_session_was_terminated_does_not_seem_to_commit():
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE entry (id int)")
+        with pytest.raises(phantomdb.PhantomError), db.transaction():
+            pid = db.sql("INSERT INTO entry VALUES (1) RETURNING pg_backend_pid()").scalar()
+            in_thread(db.sql, "SELECT pg_terminate_backend(?)", [pid])
+            with suppress(phantomdb.PhantomError):
+                db.sql("INSERT INTO entry VALUES (2)")
+        assert in_thread(db.sql, "SELECT count(*) FROM entry").scalar() == 0
+        assert db.run(lambda txn: txn.sql("SELECT 1").scalar()) == 1
+
+
+@blocking
+def test_the_collections_of_a_sessions_transaction_end_with_it(db):
+    with db.session() as session:
+        with session.transaction() as txn:
+            collection = txn["memo"]
+        with pytest.raises(errors.TransactionClosed):
+            collection.delete_many({})

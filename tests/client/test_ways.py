@@ -103,7 +103,7 @@ def test_a_transaction_spans_all_languages(db, either):
 
     db.kv.put(b"k", b"old")
     with suppress(KeyError), either.transaction() as txn:
-        assert work(txn) == ("cy di", b"new") and txn.is_open and seen(db) == "ann ben"
+        assert work(txn) == ("cy di", b"new") and txn.is_open and in_thread(seen, db) == "ann ben"
         raise KeyError
     assert (seen(db), db.kv.get(b"k"), txn.is_open) == ("ann ben", b"old", False)
     with pytest.raises(errors.TransactionClosed):

@@ -14,6 +14,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.locks.table import LockTable, is_timeout
+from tests.support.blocks import outside
 from tests.support.server.relays import Served
 
 pytestmark = pytest.mark.one_worker("a transaction knows only the neighbours in its own process")
@@ -162,7 +163,7 @@ def test_what_runs_again_by_itself_does_not_wait_for_its_own_thread(db: Any) -> 
     with begin(db, OPTIMISTIC, LOCK):
         for action in (lambda: db.sql(RAISE), lambda: db.run(lambda transaction: transaction.sql(RAISE))):
             with pytest.raises(RetryableConflict, match="of this thread"):
-                action()
+                outside(action)
 
 
 @pytest.mark.slow

@@ -99,8 +99,7 @@ def test_handles_are_neither_copied_nor_pickled(tmp_path: Path) -> None:
         db.kv.snapshot() as snapshot,
         phantomdb.dbapi.connect(tmp_path) as connection,
     ):
-        db.sql("CREATE TABLE t (a integer)")
-        live = db.live("SELECT a FROM t")
+        live = db.live("SELECT 1")
         for thing in (db, db.kv, transaction, transaction.kv, snapshot, connection, live):
             for function in (copy.copy, ForkingPickler.dumps):
                 with pytest.raises(TypeError, match="cannot pickle or copy a phantomdb."):

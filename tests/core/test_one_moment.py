@@ -7,6 +7,7 @@ import datetime
 import pytest
 
 import phantomdb
+from tests.support.blocks import outside
 from tests.support.waiting import until
 
 
@@ -19,9 +20,9 @@ def test_documents_expire_by_the_clock_of_the_transaction() -> None:
             with db.transaction() as transaction:
                 inside = transaction.collection("login")
                 found = inside.count_documents({})
-                if login.count_documents({}) == 0:  # the machine has paused for that second
+                if outside(login.count_documents, {}) == 0:  # the machine has paused for that second
                     continue
-                until(lambda: login.count_documents({}) == 0)
+                until(lambda: outside(login.count_documents, {}) == 0)
                 assert found == inside.count_documents({}) == 1 and inside.find_one({"_id": 1}) is not None
                 assert transaction.sql("SELECT count(*) FROM login").fetchone() == (1,)
                 return

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import logging
 import sys
+import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -115,6 +116,27 @@ def test_a_statement_stops_when_its_time_is_over_and_gives_its_thread_back() -> 
         assert client.sql(ENDLESS, status=504)["code"] == "statement_timeout"
         client.service.limits = client.service.limits._replace(request_timeout_s=PATIENCE_S)
         assert client.rows("SELECT 1") == [[1]]
+
+
+@pytest.mark.slow
+@pytest.mark.heavy
+def test_a_request_that_may_have_committed_is_not_answered_as_timed_out() -> None:
+    may_end = threading.Event()
+
+    def slow() -> bool:
+        return may_end.wait(PATIENCE_S)
+
+    with served("CREATE TABLE paid (n int)") as client:
+        client.service.database.create_function("slow", slow)
+        client.sql("INSERT INTO paid VALUES (1); COMMIT; SELECT 1")  # its modules are loaded before time is short
+        limits, client.service.limits = client.service.limits, client.service.limits._replace(request_timeout_s=1)
+        try:
+            assert client.sql(f"INSERT INTO paid VALUES (2); COMMIT; {ENDLESS}", status=504)["code"] == "commit_unknown"
+            assert client.sql("SELECT slow()", status=504)["code"] == "commit_unknown"  # it cannot be stopped
+        finally:
+            may_end.set()
+        client.service.limits = limits
+        assert client.rows("SELECT n FROM paid ORDER BY n") == [[1], [2]]
 
 
 def test_requests_are_refused_while_all_threads_are_taken_and_there_is_no_queue() -> None:

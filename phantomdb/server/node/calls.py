@@ -690,7 +690,7 @@ class Calls(SessionCalls):
         if method not in ("get", "multi_get", "scan", "snapshot"):
             (self.inner or self.session).identity.require(Role.WRITER, "change keys")
             if self.receipts is not None and not is_inside:
-                with self.database.transaction() as transaction:  # it has read nothing, and meets nobody
+                with self.database._transaction_at(0, "serializable") as transaction:  # it reads nothing
                     getattr(transaction.kv, method)(*arguments)
                     self.receipts.take(transaction, is_all=False, answer=Done().wire())
                 return Done()

@@ -34,7 +34,7 @@ def test_run_retries_and_returns(db: phantomdb.Database) -> None:
 def test_run_gives_up_after_its_time(db: phantomdb.Database) -> None:
     def function(txn: phantomdb.Transaction) -> None:
         txn.kv.put(b"a", (txn.kv.get(b"a") or b"") + b"x")
-        db.kv.put(b"a", b"")
+        outside(db.kv.put, b"a", b"")
 
     tries = []
     with pytest.raises(RetryableConflict):

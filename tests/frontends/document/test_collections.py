@@ -20,6 +20,7 @@ from phantomdb.core.query.live import hub
 from phantomdb.core.tables import work
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.storage.documents import RowDocuments
+from tests.support.blocks import outside
 from tests.support.waiting import PATIENCE_S, until
 
 pytestmark = pytest.mark.variants("sharded", "compacting")
@@ -128,7 +129,7 @@ def test_collections_share_a_transaction_with_sql(db: phantomdb.Database) -> Non
         transaction.collection("item").insert_one({"id": 2})
         log.insert_one({"_id": 1}, session=transaction)
         assert db.collection("item").count_documents({}, session=transaction) == 2
-        assert log.find_one(1) is None
+        assert outside(log.find_one, 1) is None
     assert log.find_one(1) == {"_id": 1}
     db.sql("BEGIN")
     log.delete_many({})

@@ -13,6 +13,7 @@ import phantomdb
 from phantomdb.core.errors import statements as e
 from phantomdb.core.frontends import frontend
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.blocks import outside
 
 
 @pytest.fixture
@@ -429,7 +430,7 @@ def test_sql_shares_a_transaction_with_keys(database: phantomdb.Database) -> Non
         with pytest.raises(e.UniqueViolation):
             txn.sql("INSERT INTO t VALUES (1, 'b')")  # undone alone
         assert txn.sql("SELECT b FROM t").fetchall() == [("a",)]
-        assert database.sql("SELECT count(*) FROM t").scalar() == 0
+        assert outside(database.sql, "SELECT count(*) FROM t").scalar() == 0
         for text in ("COMMIT", "ROLLBACK"):
             with pytest.raises(e.InvalidTransactionState):
                 txn.sql(text)

@@ -9,6 +9,7 @@ import pytest
 
 import phantomdb
 from phantomdb.client.database import RemoteDatabase
+from phantomdb.client.dialing import Dialer
 from tests.support.server.relays import Served
 
 INSERT = "INSERT INTO ware (name) VALUES (?)"
@@ -29,9 +30,15 @@ def db() -> Iterator[RemoteDatabase]:
         ("CREATE TEMPORARY TABLE scratch (a int)", [], "SELECT * FROM scratch"),
     ],
 )
-def test_a_transaction_inherits_no_session_state(
-    db: RemoteDatabase, text: str, parameters: list[str], probe: str
+def test_a_transaction_inherits_no_session_state_without_one_session(
+    db: RemoteDatabase, text: str, parameters: list[str], probe: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """Clients of 0.4.0 and of Node run the transactions of all their callers on the same connections."""
+    dial = Dialer.dial
+    monkeypatch.setattr(
+        Dialer, "dial", lambda dialer, driver, hello: dial(dialer, driver, hello | {"one_session": False})
+    )
+    db._connection().close()
     for _ in range(3):
         with db.transaction() as txn:
             mark = txn.savepoint()

@@ -179,7 +179,7 @@ def test_temporary_tables_end_with_their_session(db: phantomdb.Database) -> None
     assert left(db) > 3
     session.close()
     assert left(db) == 0
-    with db.transaction() as transaction:  # has a session to itself
+    with db.transaction(), db.transaction() as transaction:  # the second has a session to itself
         transaction.sql("CREATE TEMP TABLE t AS SELECT 1 AS a")
         assert transaction.sql("SELECT a FROM t").fetchall() == [(1,)]
     assert left(db) == 0
