@@ -161,14 +161,11 @@ def _report_missing_option(
     ddl.notice(warning(f"{amount} privileges were granted for {target}", "01007"))
 
 
-def _creators(ddl: DdlContext, chosen: dict[str, pg.DefElem], *, is_grant: bool) -> list[str]:
-    """Returns the roles behind FOR ROLE, or else the current one. The admin is an empty name. It stands for a missing
-    role only in a dump, where it gets that role's objects, too."""
+def _creators(ddl: DdlContext, chosen: dict[str, pg.DefElem]) -> list[str]:
+    """Returns the roles behind FOR ROLE, or else the current one. The admin is an empty name."""
     written = specifications_in(chosen["roles"]["arg"]["List"]["items"]) if "roles" in chosen else []
     named = list(map(name_of, written)) or [current_role()]
-    harm = "" if is_grant else "its new objects keep these privileges"
-    found = [owner_named(ddl, name, "FOR ROLE", harm) for name in named]
-    owners = [owner or OWNER for owner in found if owner or is_restoring(ddl)]
+    owners = [owner_named(ddl, name) for name in named]
     for owner in owners:
         ddl.require_member(owner, f'must be member of role "{owner}"')
     return ["" if owner == OWNER else owner for owner in owners]
@@ -179,7 +176,7 @@ def bind_default_privileges(ddl: DdlContext, node: pg.AlterDefaultPrivilegesStmt
     ddl.definition.tag = "ALTER DEFAULT PRIVILEGES"
     action, chosen = node["action"], options(node.get("options", ()))
     roles = _roles(ddl, action)
-    creators = _creators(ddl, chosen, is_grant="is_grant" in action)
+    creators = _creators(ddl, chosen)
     kind, schemas = _CLASSES[action["objtype"]], [0]
     if "schemas" in chosen:
         if kind == "schema":

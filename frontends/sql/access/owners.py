@@ -8,7 +8,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.access.owners import leader_of, owned_by, with_owner
-from phantomdb.core.access.rights import rights_of
 from phantomdb.core.access.roles import ADMINS, drop_owned, require_role
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.definition import views_over
@@ -17,7 +16,7 @@ from phantomdb.core.catalog.objects import Database, Function, Owned, Table, Vie
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.work import Change, RebindView
 from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
-from phantomdb.core.roles import OWNER, Role
+from phantomdb.core.roles import OWNER
 from phantomdb.frontends.sql.access.roles import add, name_of, owner_named, role_in, specifications_in
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.views import with_views_over
@@ -30,8 +29,7 @@ if TYPE_CHECKING:
 def bind_owner_to(ddl: DdlContext, item: Owned, role: pg.RoleSpec) -> None:
     """Binds OWNER TO of any object."""
     ddl.require_owner(item)
-    if (owner := owner_named(ddl, name_of(role), "OWNER TO", _harm_of_keeping(ddl.names.catalog, item))) is None:
-        return
+    owner = owner_named(ddl, name_of(role))
 
     def apply(catalog: Catalog) -> Change:
         stored = catalog.objects[item.id]
@@ -44,20 +42,6 @@ def bind_owner_to(ddl: DdlContext, item: Owned, role: pg.RoleSpec) -> None:
         return _given(ddl, catalog, [item.id], owner)
 
     ddl.add(apply)
-
-
-def _harm_of_keeping(catalog: Catalog, item: Owned) -> str:
-    """Returns who would have more rights than were meant if the object kept its owner; empty if nobody would."""
-    if item.owned_by:
-        return f'role "{item.owned_by}" keeps all rights on "{item.name}"'
-    view = item.materialized if isinstance(item, Table) else item
-    if isinstance(view, View):
-        acts_as_owner = view.partition is None and not view.is_invoker and bool(view.depends_on)
-    else:
-        acts_as_owner = isinstance(item, Function) and item.is_definer
-    if acts_as_owner and (catalog.roles() or rights_of(catalog, Role.READER).hides_rows):
-        return f'"{item.name}" works with the rights of the admin, past all grants and policies'
-    return ""
 
 
 def _given(ddl: DdlContext, catalog: Catalog, ids: Sequence[int], owner: str) -> Change:
@@ -109,8 +93,7 @@ def bind_reassign_owned(ddl: DdlContext, node: pg.ReassignOwnedStmt) -> None:
     if not set(ADMINS).isdisjoint(roles):
         ddl.notice(f'REASSIGN OWNED has no effect on the objects of "{OWNER}"; use ALTER ... OWNER TO')
     ids = [item.id for item in owned_by(ddl.names.catalog, roles, ddl.names.database.id)]
-    if (owner := owner_named(ddl, new, "REASSIGN OWNED", "the objects keep their owners" if ids else "")) is not None:
-        ddl.add(partial(_given, ddl, ids=ids, owner=owner))
+    ddl.add(partial(_given, ddl, ids=ids, owner=owner_named(ddl, new)))
 
 
 def bind_drop_owned(ddl: DdlContext, node: pg.DropOwnedStmt) -> None:

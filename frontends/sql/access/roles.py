@@ -84,10 +84,10 @@ def _is_admins_own(ddl: DdlContext, name: str) -> bool:
     return ddl.rights is None and name == context.current().user and not is_role
 
 
-def owner_named(ddl: DdlContext, name: str, clause: str, harm: str = "") -> str | None:
+def owner_named(ddl: DdlContext, name: str) -> str:
     """Returns the role that is to own something; the admin is OWNER. A dump's "postgres" is the admin, unless it is a
-    role that logs in. Earlier releases passed over such a clause, so for the admin a role that cannot own gives None
-    and a warning. Raises UndefinedObject for others, and outside a dump if passing over the clause would do `harm`."""
+    role that logs in. Raises UndefinedObject for a role that cannot own, since a view or function that stayed with the
+    admin would pass all grants and policies."""
     catalog = ddl.names.catalog
     if name == "pg_database_owner":
         return ddl.names.database.owned_by or OWNER
@@ -96,18 +96,12 @@ def owner_named(ddl: DdlContext, name: str, clause: str, harm: str = "") -> str 
         return OWNER
     if role is not None and name not in BUILT_IN:
         return name
-    reason = f'role "{name}" {"can own nothing" if name in BUILT_IN or name in PREDEFINED else "does not exist"}'
-    if ddl.rights is not None:
-        raise UndefinedObject(reason)
-    if harm and not is_restoring(ddl):
-        raise UndefinedObject(reason, detail=f"Without that role, {harm}. Name a role of CREATE ROLE.")
-    ddl.notice(warning(f"{reason}, so {clause} has no effect here" + (harm and f": {harm}")))
-    return None
+    reason = "can own nothing" if name in BUILT_IN or name in PREDEFINED else "does not exist"
+    raise UndefinedObject(f'role "{name}" {reason}', detail="Name a role of CREATE ROLE, or dump with --no-owner.")
 
 
 def is_restoring(ddl: DdlContext) -> bool:
-    """Whether the session has the settings with which the output of pg_dump begins. A dump names roles, but does not
-    create them."""
+    """Whether the session has the settings with which the output of pg_dump begins."""
     settings = ddl.queries.configuration
     return settings is not None and settings.show("check_function_bodies") == settings.show("row_security") == "off"
 

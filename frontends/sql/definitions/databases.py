@@ -25,7 +25,7 @@ from phantomdb.core.errors.statements import (
     InvalidParameterValue,
     UndefinedDatabase,
 )
-from phantomdb.core.roles import OWNER, Role
+from phantomdb.core.roles import Role
 from phantomdb.core.types import Collation
 from phantomdb.frontends.sql.definitions.nodes import connection_limit, only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
@@ -121,7 +121,7 @@ def _add_database(ddl: DdlContext, create: Callable[[Catalog], Change], owner: p
         return
     from phantomdb.frontends.sql.access.roles import current_role, owner_named
 
-    role = owner_named(ddl, option_text(owner) if "arg" in owner else current_role(), "OWNER") or OWNER
+    role = owner_named(ddl, option_text(owner) if "arg" in owner else current_role())
 
     def apply(catalog: Catalog) -> Change:
         change = create(catalog)

@@ -1,8 +1,8 @@
-"""A role that does not exist is refused where passing over it would leave somebody too many rights."""
+"""An owner that does not exist is refused, since passing over it would leave somebody too many rights."""
 
 import pytest
 
-from tests.support.tables.notes import ids, state_of
+from tests.support.tables.notes import state_of
 
 
 @pytest.mark.slow
@@ -16,17 +16,14 @@ from tests.support.tables.notes import ids, state_of
         ("ALTER TABLE note OWNER TO member", "ALTER TABLE note OWNER TO membr"),
         ("ALTER TABLE note OWNER TO member", "REASSIGN OWNED BY member TO writer"),
         ("SELECT", "ALTER DEFAULT PRIVILEGES FOR ROLE membr REVOKE ALL ON TYPES FROM PUBLIC"),
+        ("SELECT", "ALTER DEFAULT PRIVILEGES FOR ROLE membr GRANT SELECT ON TABLES TO member"),
+        ("SELECT", "ALTER TABLE note OWNER TO membr"),
+        ("SELECT", "CREATE DATABASE other OWNER membr"),
     ],
 )
-def test_a_harmful_clause_is_refused_and_in_a_dump_warned_of(db, setup, text):
+def test_a_missing_owner_is_refused_also_in_a_dump(db, setup, text):
     db.sql(setup)
     with db.session() as session:
         assert state_of(session, text) == "42704"
         session.sql("SET check_function_bodies = false; SET row_security = off")
-        session.sql(text)
-        assert "has no effect here: " in session.notices[0]
-
-
-def test_default_grants_for_a_missing_role_do_not_open_the_admins_tables(db):
-    db.sql("ALTER DEFAULT PRIVILEGES FOR ROLE membr GRANT SELECT ON TABLES TO member; CREATE TABLE later ()")
-    assert ids(db, "SELECT has_table_privilege('member', 'later', 'SELECT')") == [False]
+        assert state_of(session, text) == "42704"

@@ -273,7 +273,7 @@ def test_databases(db: phantomdb.Database, app: Any) -> None:
 
 
 def test_owner_to(db: phantomdb.Database, app: Any) -> None:
-    db.sql("ALTER TABLE secret OWNER TO nobody; ALTER TABLE secret OWNER TO postgres")  # as dumps say
+    db.sql("ALTER TABLE secret OWNER TO postgres")  # as dumps say
     db.sql("ALTER TABLE secret OWNER TO app; ALTER TABLE parted OWNER TO app; ALTER TABLE parted_1 OWNER TO app")
     app.sql("INSERT INTO secret (n) VALUES (2); INSERT INTO parted_1 VALUES (1); REVOKE DELETE ON secret FROM app")
     refused(app, "DELETE FROM secret")

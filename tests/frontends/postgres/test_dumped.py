@@ -59,7 +59,7 @@ def test_json_null_in_an_array_column_is_refused_by_name(connect: Connect, state
 def test_a_database_gets_an_owner_and_is_dropped_by_force(connect: Connect) -> None:
     client = connect()
     client.execute("CREATE DATABASE shop")
-    client.execute("ALTER DATABASE shop OWNER TO somebody")
+    client.execute("ALTER DATABASE shop OWNER TO postgres")
     connect(dbname="shop")
     client.execute("DROP DATABASE shop WITH (FORCE)")
     with pytest.raises(psycopg.Error, match='database "shop" does not exist'):

@@ -114,7 +114,7 @@ def test_an_object_keeps_its_comment_and_users_under_a_new_name(db: phantomdb.Da
         db, "SELECT pg_describe_object(classoid, objoid, 0) FROM pg_description WHERE description = 'noted'"
     )
     assert "moved" in str(described)
-    db.sql(f"DROP SCHEMA s; ALTER {keyword} t.moved{arguments} OWNER TO anybody")
+    db.sql(f"DROP SCHEMA s; ALTER {keyword} t.moved{arguments} OWNER TO postgres")
     assert "user_" in str(refusal(db, f"DROP {keyword} t.moved{arguments}"))
     db.sql(f"CREATE SCHEMA s; {sample.create}; ALTER {keyword} t.moved{arguments} RENAME TO it")
     assert refusal(db, f"ALTER {keyword} t.it{arguments} SET SCHEMA s").sqlstate in ("42P07", "42710", "42723")

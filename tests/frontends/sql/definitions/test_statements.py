@@ -290,12 +290,11 @@ def test_what_only_says_how_postgresql_stores_a_table_is_passed_over(sql: Sql) -
         "create table t3 (a int storage plain compression lz4 primary key using index tablespace x)",
         "create table t4 (a int, unique (a) with (fillfactor = 70)) using heap tablespace x",
         "create table t5 using heap with (autovacuum_enabled = off) tablespace x as select 1 as a",
-        "alter table item owner to x, alter a set statistics 3, set (fillfactor = 70), set unlogged",
+        "alter table item owner to postgres, alter a set statistics 3, set (fillfactor = 70), set unlogged",
         "alter table item replica identity full",
         "alter table item cluster on x",
         "create index i on item (a) with (fillfactor = 70, deduplicate_items = off) tablespace x",
         "alter index i set tablespace x",
-        "create schema s; alter schema s owner to x",
         "comment on extension plpgsql is 'x'",
     ):
         notices = sql.run(text).notices
