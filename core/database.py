@@ -226,8 +226,8 @@ class Database(Resource, SessionMethods):
         the columns of the data. Raises the errors of INSERT, and LimitExceeded.
 
         `data` may also be the path of a file. Its format is detected, or set with the options of `phantomdb import`:
-        load("sale", "sale.csv.gz", dates="dmy"). A guess, and an option that does not apply to the data, are reported
-        as FileGuess warnings."""
+        load("sale", "sale.csv.gz", dates="dmy"). A guess is reported as a FileGuess warning. A value that its column
+        would round is refused."""
         from phantomdb.core.query.sessions.methods import load
 
         return load(self._thread_session(), table, data, columns, schema, create, dialect)

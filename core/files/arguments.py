@@ -1,5 +1,5 @@
 """The options that describe a file, as load() takes them, and which kinds of source they concern. An option that could
-change the rows is never ignored in silence. detection/source.py has their meanings."""
+change the rows is obeyed or refused. detection/source.py has their meanings."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from phantomdb.core.errors import InvalidArgument
 
 
 class FileGuess(UserWarning):
-    """A guess about how to read a file, with the option that overrides it; or an option that was ignored."""
+    """A guess about how to read a file, with the option that overrides it."""
 
 
 class DialectArguments(TypedDict, total=False):
@@ -26,8 +26,10 @@ class DialectArguments(TypedDict, total=False):
     decimal: str | None
     dates: str | None
     sheet: str | None
+    skip_unsupported: bool | None
 
 
+FLAGS = ("header", "skip_unsupported")  # messages give them the values yes and no
 _OF_CELLS = ("null", "decimal", "dates")
 # By kind of source: what messages call it, and the options that it obeys.
 _OBEYED: Mapping[str, tuple[str, tuple[str, ...]]] = {
@@ -44,24 +46,18 @@ _OBEYED: Mapping[str, tuple[str, tuple[str, ...]]] = {
     "frame": ("a data frame or Arrow data", ()),
 }
 # A source that has no use for one of these has the same rows whatever it says.
-_HARMLESS = ("kind", "delimiter", "encoding")
+_HARMLESS = ("kind", "delimiter", "quote", "encoding", "skip_unsupported")
 
 
-def check_options(kind: str, options: Mapping[str, object], spell: Callable[[str, str], str]) -> list[str]:
-    """Returns a note for each option that this kind of source ignores: programs give the same options to files of
-    every kind. Raises InvalidArgument if that is `skip`, since the unwanted rows would be stored. `spell` writes an
-    option as the caller does."""
+def check_options(kind: str, options: Mapping[str, object], spell: Callable[[str, str], str]) -> None:
+    """Raises InvalidArgument for an option that this kind of source cannot obey, since other rows than the user expects
+    would be stored. `spell` writes an option as the caller does."""
     source, obeyed = _OBEYED[kind]
-    notes = []
     for name, value in options.items():
         if value is None or name in (*obeyed, *_HARMLESS) or (name, value) in (("header", True), ("skip", 0)):
             continue
         text = ("yes" if value else "no") if name == "header" else str(value)
-        note = f"{spell(name, text)} does not apply to {source}"
-        if name == "skip":
-            raise InvalidArgument(note)
-        notes.append(f"{note}, and is ignored")
-    return notes
+        raise InvalidArgument(f"{spell(name, text)} does not apply to {source}")
 
 
 def warn_of(notes: Iterable[str]) -> None:
@@ -73,10 +69,15 @@ def warn_of(notes: Iterable[str]) -> None:
         warnings.warn(note, FileGuess, stacklevel=level)
 
 
+def option_of_copy(name: str, value: str) -> str:
+    """An option as COPY takes it."""
+    return f"{name.upper()} '{value}'"
+
+
 def option_of_load(name: str, value: str) -> str:
     """An argument of load()."""
-    if name == "header":
-        return f"header={value == 'yes'}"
+    if name in FLAGS:
+        return f"{name}={value == 'yes'}"
     if name == "type":  # load() has no such option
         return f"a table with the column {value.replace('=', ' ')}"
     return f"skip={value}" if name == "skip" else f"{name}={value!r}"
@@ -91,4 +92,4 @@ def check_load(columns: object, options: Mapping[str, object], *, is_file: bool)
     if isinstance(columns, str):
         raise InvalidArgument(f"columns is a list of names: [{columns!r}]")
     if not is_file:
-        warn_of(check_options("frame", options, option_of_load))
+        check_options("frame", options, option_of_load)

@@ -9,6 +9,7 @@ from itertools import islice
 from typing import IO, TYPE_CHECKING, Any
 from uuid import UUID
 
+from phantomdb.core.files.exact_casts import decimal128
 from phantomdb.core.files.values import Batch, values_of
 from phantomdb.core.frontends.services import service
 from phantomdb.core.values import JSON_NULL, Interval, Type
@@ -89,7 +90,5 @@ def _field(value: object) -> Any:
     if isinstance(value, datetime.date) and not isinstance(value, datetime.datetime):
         return datetime.datetime.combine(value, datetime.time())
     if isinstance(value, Decimal):
-        from bson import Decimal128
-
-        return Decimal128(value)
+        return decimal128(value)
     return None if value is JSON_NULL else value

@@ -107,6 +107,11 @@ def nesting_checked() -> Iterator[None]:
         raise LimitExceeded("a value in the file is nested too deeply") from None
 
 
+def count_lines(data: bytes) -> int:
+    """How many lines end in it."""
+    return data.count(b"\n") or data.count(b"\r")
+
+
 def location_of(word: str, first: int, row: int) -> str:
     return f"{word} {first + row}"
 

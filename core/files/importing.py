@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import asdict
@@ -47,13 +47,13 @@ from phantomdb.core.files.loading.replay import Rereading
 from phantomdb.core.files.names import Name, as_collection, find, find_table, name_of
 from phantomdb.core.files.values import Batch
 from phantomdb.core.functions.text.quoting import quote_ident
-from phantomdb.core.indexes.stems import import_warnings
 from phantomdb.core.support.stopping import check
 from phantomdb.core.values import JSON, TEXT, Type
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
 
+T = TypeVar("T")
 SHOWN_ROWS = 10  # of a dry run
 FILLING_MODES = "fill", "refill"  # --data-only, and with --replace: sqlite/filling.py
 _NO_ROW_AT_FAULT = (
@@ -227,25 +227,26 @@ class Importer:
             except BaseException as error:
                 if self.is_created and not progress.rows:
                     with suppress(PhantomError):  # a failed transaction takes the table back itself
-                        self.sql.execute(f"DROP TABLE {job.name}")
+                        self.sql.execute(f"DROP TABLE {job.name} CASCADE")
                 if isinstance(error, PhantomError):
                     error.args = (self.explained(error, mode, progress.rows), *error.args[1:])
                 raise
-        if rows and not job.is_dry_run and (filled := self.find()) is not None:
-            self.notes += import_warnings(filled, self.targets)
         return Done(
             rows, size, time.perf_counter() - started, self.refused, self.created, [*source.notes, *self.notes], preview
         )
 
     def into_table(self, table: Table | None, mode: str, progress: Progress) -> tuple[int, list[Sequence[object]]]:
         """(the number of rows, the first rows of a dry run)"""
+        is_moved = mode == "create" and self.source.kind == "sqlite"
+        if is_moved:
+            self.check_rules()
         if mode == "create":
             table = self.create()
         elif table is not None:
             self.match_columns(table)
         rows = 0 if self.job.is_dry_run or table is None else self.load(table, mode, progress)
-        if mode == "create" and self.source.kind == "sqlite":
-            self.keep_schema()
+        if is_moved:
+            self.keep_schema(progress)
         return rows, self.first_rows() if self.job.is_dry_run else []
 
     def into_collection(self, mode: str, progress: Progress) -> tuple[int, list[Sequence[object]]]:
@@ -259,7 +260,7 @@ class Importer:
                 f"{job.columns_option}, {job.definition_options} go with tables, and this is a collection"
             )
         if source.kind == "jsonl":
-            self.notes += check_options("documents", asdict(job.form), source.option)
+            check_options("documents", asdict(job.form), source.option)
             documents = json.documents(source.path, progress.set_bytes)
         else:
             names = unique_names([name or f"column{position}" for position, name in enumerate(source.names, 1)])
@@ -274,7 +275,22 @@ class Importer:
             )
         return count, []
 
-    def keep_schema(self) -> None:
+    def check_rules(self) -> None:
+        """The first table of a SQLite database answers for all, so that none is loaded in vain."""
+        from phantomdb.core.files.sqlite.schema import certain_losses
+
+        tables = self.job.tables or [self.source.table]
+        if self.source.table == tables[0]:
+            self.lose([loss for table in tables for loss in certain_losses(self.source.path, table)])
+
+    def lose(self, losses: Sequence[str]) -> None:
+        """Raises FeatureNotSupported, unless the user has agreed to an import without these rules."""
+        if losses and not self.job.form.skip_unsupported:
+            option = self.source.option("skip_unsupported", "yes")
+            raise FeatureNotSupported(f"rules would be lost: {'; '.join(losses)}. Use {option} to import without them")
+        self.notes += losses
+
+    def keep_schema(self, progress: Progress) -> None:
         """Gives the new table what the SQLite database declares for it."""
         from phantomdb.core.files.sqlite.schema import Keeper
 
@@ -289,6 +305,7 @@ class Importer:
         keeper.run(self.types, self.key)
         self.created = ";\n".join([self.created, *keeper.statements])
         self.notes += keeper.notes
+        self.all_or_nothing(progress, lambda: self.lose(keeper.losses))
 
     def explained(self, error: PhantomError, mode: str, rows: int) -> str:
         """The error's message, with what became of the import and what to do next."""
@@ -301,9 +318,9 @@ class Importer:
         outcome = "the old rows are still there" if mode == "replace" else "nothing was imported"
         if isinstance(error, LimitExceeded) and "nested" not in text:
             return f"{text.partition('. A load')[0]}; {outcome}. Use --batch 10000 to commit in parts"
-        if isinstance(error, AmbiguousFile):
+        if isinstance(error, AmbiguousFile | CharacterNotInRepertoire):
             return f"{text}; {outcome}"
-        if isinstance(error, BadFileFormat | CharacterNotInRepertoire):
+        if isinstance(error, BadFileFormat):
             return f"{text}; {outcome}. Fix the file, or specify its format (--delimiter, --quote, --encoding, --skip)"
         if isinstance(error, QueryError) and not isinstance(error, _NO_ROW_AT_FAULT):
             return f"{text}; {outcome}. Fix it, or use --batch 10000 to import the valid rows in parts"
@@ -465,7 +482,7 @@ class Importer:
         return count
 
     @staticmethod
-    def all_or_nothing(progress: Progress, load: Callable[[], int]) -> int:
+    def all_or_nothing(progress: Progress, load: Callable[[], T]) -> T:
         """Runs an atomic load, and resets the progress if it fails."""
         try:
             return load()

@@ -18,15 +18,19 @@ from phantomdb.core.files.detection.source import Dialect, opened_source
 from phantomdb.core.files.formats import columnar
 from phantomdb.core.files.formats.frames import reader_of
 from phantomdb.core.files.values import Batch, column_type, plain_array
+from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.query.vector.values import arrow_type, is_open, to_arrow
 from phantomdb.core.support.stopping import check
-from phantomdb.core.values import Kind, Type
+from phantomdb.core.values import NUMERIC, Kind, Type
 
 if TYPE_CHECKING:
     import pyarrow as pa
 
+    from phantomdb.core.files.values import ColumnData
+
 BATCH_ROWS = 65_536
 FILE_ROW_BYTES = 20  # assumed, for an estimate of the rows of a file
+_PLAIN_NUMBER = r"^-?\d+(\.\d+)?$"
 _AS_THEY_ARE = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIMESTAMP})
 
 
@@ -53,23 +57,70 @@ class Frame:
             columns = list(map(batch.values_of, batch.columns, types))
             yield from zip(*columns, strict=True) if columns else [()] * batch.row_count
 
-    def schema(self, positions: Sequence[int]) -> pa.Schema | None:
-        """The schema of batches(); None: a numeric's type in Arrow depends on all its values, so use rows()."""
+    def schema(self, positions: Sequence[int], scaled: Sequence[int] = ()) -> pa.Schema | None:
+        """The schema of batches(); None: only rows() can give these columns."""
         import pyarrow as pa
 
-        if any(is_open(self.types[position]) for position in positions):
+        types = [self._arrow_type(position) for position in positions]
+        if any(type_ is None for type_ in types):
             return None
-        fields = [(str(number), arrow_type(self.types[position])) for number, position in enumerate(positions)]
+        fields = [(str(number), type_) for number, type_ in enumerate([*types, *[pa.int32()] * len(scaled)])]
         return pa.schema(fields or [("nothing", pa.bool_())])
 
-    def batches(self, positions: Sequence[int]) -> Iterator[pa.RecordBatch]:
-        """Some columns, for the vector executor."""
+    def _arrow_type(self, position: int) -> pa.DataType | None:
+        """That of a numeric without a precision depends on all its values, which takes a pass."""
+        import pyarrow as pa
+        import pyarrow.compute as pc
+
+        if self.types[position] != NUMERIC:
+            return None if is_open(self.types[position]) else arrow_type(self.types[position])
+        whole = scale = 0
+        for batch in self._read([position]):
+            check()
+            texts = _number_texts(batch.columns[0])
+            if not pc.all(pc.match_substring_regex(texts, _PLAIN_NUMBER), min_count=0).as_py():
+                return None
+            scales = _scales(texts)
+            scale = max(scale, pc.max(scales).as_py() or 0)
+            whole = max(whole, pc.max(pc.subtract(pc.binary_length(texts), scales)).as_py() or 0)
+        if whole + scale > DECIMAL_DIGITS_MAX:
+            return None
+        return pa.decimal128(DECIMAL_DIGITS_MAX, max(scale, min(FREE_SCALE, DECIMAL_DIGITS_MAX - whole)))
+
+    def batches(self, positions: Sequence[int], scaled: Sequence[int], schema: pa.Schema) -> Iterator[pa.RecordBatch]:
+        """Some columns for the vector executor, and then the scales of the numerics among them at `scaled`."""
         import pyarrow as pa
 
-        schema = self.schema(positions)
         for batch in self._read(positions):
-            arrays = [_array(batch, number, self.types[position]) for number, position in enumerate(positions)]
+            texts = {
+                number: _number_texts(batch.columns[number])
+                for number, position in enumerate(positions)
+                if self.types[position] == NUMERIC
+            }
+            arrays = [
+                texts[number].cast(schema.types[number]) if number in texts else _array(batch, number, self.types[at])
+                for number, at in enumerate(positions)
+            ]
+            arrays += [_scales(texts[number]) for number in scaled]
             yield pa.RecordBatch.from_arrays(arrays or [pa.nulls(batch.row_count, pa.bool_())], schema=schema)
+
+
+def _number_texts(column: ColumnData) -> pa.Array:
+    import pyarrow as pa
+
+    if isinstance(column, list):
+        return pa.array([None if value is None else str(value) for value in column], pa.string())
+    return plain_array(column).cast(pa.string())
+
+
+def _scales(texts: pa.Array) -> pa.Array:
+    """The number of digits after each point."""
+    import pyarrow as pa
+    import pyarrow.compute as pc
+
+    points = pc.find_substring(texts, ".")
+    digits = pc.subtract(pc.subtract(pc.binary_length(texts), points), 1)
+    return pc.if_else(pc.less(points, 0), 0, digits).cast(pa.int32())
 
 
 def _array(batch: Batch, position: int, type_: Type) -> pa.Array:

@@ -2,7 +2,7 @@
 
     Arrow text, target not text    Arrow's own conversion where it has our rules, else ours, value by value
     few distinct values             each is converted once
-    anything else                  Python values, then the cast of an assignment
+    anything else                  Python values, then the cast of an assignment, if it changes nothing
 
 The errors are those of our casts, prefixed with the location of the row.
 """
@@ -22,6 +22,7 @@ from msgspec import Struct
 from phantomdb.core._ext.rows.arrow.writer import python_values
 from phantomdb.core._ext.rows.spilling.holding import size_of
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, QueryError
+from phantomdb.core.files.exact_casts import exact_caster
 from phantomdb.core.query.vector.values import arrow_type, to_python
 from phantomdb.core.types.index import NARROW, STORED_NAMES
 from phantomdb.core.values import (
@@ -79,7 +80,7 @@ class Batch(Struct):
     locate: Callable[[int], str]  # a row's location, for messages: "line 7"
     is_converted: bool = False  # its columns are lists of values of the stored types
     gaps: Sequence[bytes] = ()  # for each column of a load of dicts: a byte for each row, set if it lacks the key
-    is_strict: bool = False  # as in PostgreSQL's COPY, jsonb refuses \u0000
+    is_strict: bool = False  # as in PostgreSQL's COPY, a cast may round, and jsonb refuses \u0000
     is_stored: bool = False  # its columns are Arrow's binary, with the bytes that records hold
 
     @property
@@ -159,7 +160,7 @@ def values_of(column: ColumnData, target: Type, locate: Callable[[int], str], *,
     column, source = typed_by_arrow(column, target)
     if TEXT not in (source, source.element) and not can_cast(source, target, Context.ASSIGNMENT):
         raise DatatypeMismatch(f"a column is of type {target} but the data is of type {source}")
-    convert = caster(source, target, False)
+    convert = caster(source, target, False) if is_strict else exact_caster(source, target)
     if source == TEXT and target.kind is Kind.JSON and not is_strict:
         convert = _exported_document
     if source == target or fits(column, source, target):
@@ -222,9 +223,9 @@ def _narrowed(target: Type, value: object) -> object:
 
 
 def _of_any_class(target: Type) -> Callable[[object], object]:
+    """A cast for Python values of any class; it is chosen once for each class."""
     if has_own_input(target):
         return partial(_narrowed, target)
-    """A cast for Python values of any class; it is chosen once for each class."""
     if target.is_json:
         return partial(_as_document, _json_reader(target))
     casts: dict[type, Callable[[object], object]] = {type(None): _same}
@@ -242,7 +243,7 @@ def _of_any_class(target: Type) -> Callable[[object], object]:
         kind = datetime.tzinfo if getattr(value, "tzinfo", None) is not None else value.__class__
         cast = casts.get(kind)
         if cast is None:
-            cast = casts[kind] = caster(type_of(value), target, False)
+            cast = casts[kind] = exact_caster(type_of(value), target)
         return cast(value)
 
     return convert

@@ -345,9 +345,14 @@ def import_(
     header: Annotated[
         bool | None, typer.Option("--header/--no-header", help="Whether the first row has names.", show_default=False)
     ] = None,
-    encoding: Annotated[str | None, typer.Option(help="The encoding of a text file.", show_default=False)] = None,
+    encoding: Annotated[str | None, typer.Option(help="Of a text that is not UTF-8.", show_default=False)] = None,
     decimal: Annotated[str | None, typer.Option(help=". or , in numbers.", show_default=False)] = None,
-    dates: Annotated[str | None, typer.Option(help="dmy or mdy: how to read 01/02/2024.", show_default=False)] = None,
+    dates: Annotated[
+        str | None,
+        typer.Option(
+            help="dmy or mdy, for 01/02/2024; dmy-1930 makes 01/02/65 one of 1930 to 2029.", show_default=False
+        ),
+    ] = None,
     skip: Annotated[
         int | None,
         typer.Option(
@@ -357,6 +362,10 @@ def import_(
     sheet: Annotated[str | None, typer.Option(help="The sheet of a workbook.", show_default=False)] = None,
     data_only: Annotated[
         bool, typer.Option("--data-only", help="Fill existing tables from a SQLite database, in one transaction.")
+    ] = False,
+    skip_unsupported: Annotated[
+        bool,
+        typer.Option("--skip-unsupported", help="Leave out the rules, triggers and owners that cannot be kept."),
     ] = False,
 ) -> None:
     """Load a file into a table. Without --create, --append or --replace the table must not exist yet.
@@ -389,6 +398,7 @@ def import_(
         decimal,
         dates,
         sheet,
+        skip_unsupported or None,
     )
     transfer.import_file(
         target,

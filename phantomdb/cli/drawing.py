@@ -116,7 +116,7 @@ def _row(frame: Frame, cells: Sequence[str], widths: Sequence[int], rights: Sequ
     left, between, right = tuple(frame.row)
     parts = [cell.split("\n") for cell in cells]
     lines = []
-    for number in range(max(map(len, parts))):
+    for number in range(max(map(len, parts), default=0)):
         texts = [
             padded(part[number] if number < len(part) else "", width, is_right)
             for part, width, is_right in zip(parts, widths, rights, strict=True)

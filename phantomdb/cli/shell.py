@@ -9,7 +9,6 @@ COPY FROM STDIN (copying.py). shell_state.py runs the statements and shows their
 
 from __future__ import annotations
 
-import io
 import sys
 import traceback
 from collections.abc import Iterable, Iterator, Sequence
@@ -72,9 +71,7 @@ class Shell(ShellState):
         self.scanner, self.data, self.is_script = StatementScanner(), None, True
         self.include_depth += 1
         try:
-            with opened_script(str(Path(path).expanduser())) as (file, notes):
-                for note in notes:
-                    self.complain(f"NOTICE:  {note}")
+            with opened_script(str(Path(path).expanduser())) as file:
                 for line in file:
                     self.feed(line)
             self.finish()
@@ -112,18 +109,11 @@ def run_shell(
 
 
 def piped_lines() -> Iterator[str]:
-    """Standard input as it arrives. Raises CommandError if it is not UTF-8, or UTF-16 as PowerShell writes it."""
-    from phantomdb.core.files.detection.encodings import wide_encoding
+    """Standard input as it arrives, whatever the locale. Raises CharacterNotInRepertoire if it is not UTF-8."""
+    from phantomdb.core.files.decoding import decoded
+    from phantomdb.core.files.scripts import option_of_script
 
-    peek = getattr(getattr(sys.stdin, "buffer", None), "peek", None)
-    if peek is not None and (encoding := wide_encoding(peek(4096))) and isinstance(sys.stdin, io.TextIOWrapper):
-        sys.stdin.reconfigure(encoding=encoding, errors="strict")
-    try:
-        for line in sys.stdin:
-            line.encode()  # depending on the locale, wrong bytes get this far
-            yield line
-    except UnicodeError:
-        raise CommandError("the input is not UTF-8; \\i FILE and `phantomdb import` read other encodings") from None
+    return decoded(sys.stdin.buffer, "utf-8", option_of_script)
 
 
 def keyboard() -> Terminal | PlainTerminal:

@@ -39,13 +39,14 @@ T = TypeVar("T")
 INTERRUPT_INTERVAL_S = 0.1  # between checks for Ctrl-C
 # These statements may change which names exist.
 _DEFINING = ("CREATE", "ALTER", "DROP", "SET", "ROLLBACK", "IMPORT")
-_INSERT = re.compile(r'^INSERT INTO ((?:(?:[a-z_]\w*|"[^"\n]+")\.)?(?:[a-z_]\w*|"[^"\n]+")) ', re.MULTILINE)
-_COLUMNS_OF_LEXEMES = """
-    SELECT relname, attname FROM pg_attribute JOIN pg_class ON pg_class.oid = attrelid
-        JOIN pg_type t ON t.oid = atttypid
-    WHERE attrelid = to_regclass($1) AND attgenerated = ''
-        AND format_type(coalesce(nullif(typbasetype, 0), atttypid), NULL)
-            IN ('tsvector', 'tsquery', 'tsvector[]', 'tsquery[]')"""
+_SETTING = re.compile(r"\s*(?:--[^\n]*\n\s*)*(?:SET|RESET|BEGIN|COMMIT|SELECT pg_catalog\.set_config)\b", re.IGNORECASE)
+_SKIPPING = "`phantomdb import --skip-unsupported` goes on all the same"
+_DUMPED_FROM = re.compile(r"^-- Dumped from database version (\d+)", re.MULTILINE)
+DUMP_HEADER_CHARACTERS = 1000
+FIRST_WITH_OTHER_STEMS = 18
+_STORED_LEXEMES = re.compile(
+    r"\s*(?:--[^\n]*\n\s*)*CREATE (?:UNLOGGED )?TABLE (\S+) .*?\n {4}(\S+) tsvector(?! GENERATED)", re.DOTALL
+)
 _ENCODING = re.compile(r"\s*(?:--[^\n]*\n\s*)*SET client_encoding = '\w+';")
 # Server-side programs, which a PostgreSQL dump defines before the rows.
 _PROGRAMS = re.compile(
@@ -67,7 +68,8 @@ class CommandError(PhantomError):
 
 class ShellState:
     """The state of one shell. Results go to `output`, errors and notices to `errors`. COPY FROM STDIN reads `data`, or
-    if that is None, the lines that follow it."""
+    if that is None, the lines that follow it. `may_skip`: a script goes on without a rule or an owner that cannot
+    be kept."""
 
     def __init__(
         self,
@@ -79,9 +81,10 @@ class ShellState:
         is_interactive: bool = False,
         data: IO[bytes] | None = None,
         is_read_only: bool = False,
+        may_skip: bool = False,
     ) -> None:
         self.db, self.errors, self.is_interactive, self.data = db, errors, is_interactive, data
-        self._is_read_only = is_read_only
+        self._is_read_only, self._may_skip = is_read_only, may_skip
         self.sql = self._session_on(db.name)
         self.standard_output = self.output = output
         self.format_name = format_name
@@ -91,7 +94,7 @@ class ShellState:
         self.include_depth = 0
         self._grantor: str | None = None  # of a script's SET SESSION AUTHORIZATION
         self._grants: GrantOrder | None = None  # while a script grants
-        self._filled_tables: set[str] = set()
+        self._has_other_stems = False  # whether the script is a dump of a newer PostgreSQL
         self.skipped_count = 0  # statements of a script that are not supported, and were passed over with a warning
         self.is_script = not is_interactive and data is None
         self.collected: Collected | None = None  # while a COPY FROM STDIN gets its lines
@@ -145,13 +148,9 @@ class ShellState:
         """Runs a statement and shows its result. `data` is what COPY FROM STDIN reads. A PhantomError is shown and then
         raised."""
         self.last = text
-        if self.is_script and (owner := script_rights.OWNER.match(text)):
+        if self.is_script and script_rights.OWNER.match(text):
             with suppress(PhantomError):
                 self._grantor = script_rights.authorized_in(text)
-            self.complain(
-                f"NOTICE:  {owner[1].upper()} only names the grantor of GRANT in a script: OWNER TO gives an object "
-                "an owner, and SET ROLE takes the rights of a role"
-            )
             return
         if self.is_script and (script_rights.RIGHTS.match(text) or script_rights.OWNER_TO.match(text)):
             from phantomdb.cli.script_grants import GrantOrder
@@ -162,19 +161,32 @@ class ShellState:
             self._grants = grants
             return
         self.end_grants()
+        if self.is_script:
+            self._check_losses(text)
         if not (self.is_script and _ENCODING.match(text)):  # the script has been decoded already
             self._execute_now(text, data)
-        if self.is_script and "''" in text and (insert := _INSERT.search(text)):  # as a lexeme begins in a literal
-            self._warn_of_stems(insert[1])
 
-    def _warn_of_stems(self, table: str) -> None:
-        """Gives the warning of COPY for a dump that has INSERT instead, once for each table."""
-        if table not in self._filled_tables:
-            from phantomdb.core.indexes.stems import other_stems
+    def _check_losses(self, text: str) -> None:
+        """Refuses a statement of a script that would succeed, but not mean what it did where it was dumped."""
+        if version := _DUMPED_FROM.search(text, 0, DUMP_HEADER_CHARACTERS):
+            self._has_other_stems = int(version[1]) >= FIRST_WITH_OTHER_STEMS
+        if self._grantor not in (None, "postgres") and not _SETTING.match(text):
+            role, self._grantor = self._grantor, None  # which may lack the right to create what it owns
+            self._lose(
+                f'SET SESSION AUTHORIZATION only names the grantor of GRANT in a script, so "{role}" would own '
+                "nothing; OWNER TO gives an object an owner, and SET ROLE takes the rights of a role"
+            )
+        if self._has_other_stems and (column := _STORED_LEXEMES.match(text)):
+            self._lose(
+                f"column {column[2]} of {column[1]} has the stems of PostgreSQL {FIRST_WITH_OTHER_STEMS} or later, so "
+                "searches would miss some words until its values are computed again from their texts"
+            )
 
-            self._filled_tables.add(table)
-            for name, column in self.sql.execute(_COLUMNS_OF_LEXEMES, [table]).fetchall():
-                self.complain(f"WARNING:  {other_stems(name, [column])}")
+    def _lose(self, loss: str) -> None:
+        if not self._may_skip:
+            raise FeatureNotSupported(f"{loss}. {_SKIPPING}")
+        self.complain(f"WARNING:  {loss}")
+        self.skipped_count += 1
 
     def end_grants(self) -> None:
         """Runs the grants of a script that still wait for their grantors' options."""
@@ -200,18 +212,15 @@ class ShellState:
         try:
             tag, result, count, notices = self.run(lambda: self._executed(copy.text if copy else text, files))
         except PhantomError as error:
-            if (
-                self.is_script
-                and not self.sql.session.transaction_state.is_failed
-                and (isinstance(error, FeatureNotSupported | UndefinedFunction) or 'role "pg_' in str(error))
-                and (match := _PROGRAMS.match(text) or script_rights.RIGHTS.match(text))
-                and (script_rights.may_be_skipped(text))
-            ):
-                self.complain(f"WARNING:  {' '.join(match[1].upper().split())} is skipped: {error}")
+            skippable = self._skippable(text, error)
+            if skippable and self._may_skip:
+                self.complain(f"WARNING:  {skippable} is skipped: {error}")
                 self.skipped_count += 1
                 return
             names = self.names() if isinstance(error, UndefinedFunction) else None
             self.complain(described(error, text, names.functions if names else ()))
+            if skippable:
+                self.complain(f"HINT:  {_SKIPPING}")
             error.is_described = True  # type: ignore[attr-defined]
             raise
         finally:
@@ -226,6 +235,20 @@ class ShellState:
             self.write(f"Time: {elapsed_ms:,.3f} ms")
         if self._names is not None and text.lstrip()[:8].upper().startswith(_DEFINING):
             self._names = None
+
+    def _skippable(self, text: str, error: PhantomError) -> str | None:
+        """What a statement of a script defines, if the later ones can run without it."""
+        is_of_role = 'role "pg_' in str(error) or "can own nothing" in str(error)
+        if (
+            not self.is_script
+            or self.sql.session.transaction_state.is_failed
+            or not (isinstance(error, FeatureNotSupported | UndefinedFunction) or is_of_role)
+            or not script_rights.may_be_skipped(text)
+        ):
+            return None
+        if match := _PROGRAMS.match(text) or script_rights.RIGHTS.match(text):
+            return " ".join(match[1].upper().split())
+        return "OWNER TO" if script_rights.OWNER_TO.match(text) else None
 
     def _create_roles(self, text: str) -> None:
         """Creates the roles that a statement of a script names."""

@@ -21,7 +21,7 @@ from phantomdb.cli.drawing import shown
 from phantomdb.cli.exit_status import EXIT_FAILED, fail
 from phantomdb.cli.output import print_table, row_progress
 from phantomdb.cli.targets import opened
-from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.files.export import PACKED, appearing, packing, write_named
 from phantomdb.core.files.files import FileFormat
 from phantomdb.core.files.importing import FILLING_MODES, Import, Importer, rows_text
@@ -120,16 +120,7 @@ def table_name(path: str) -> str:
 def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
     """Exits with status 1 if rows were refused. `is_named`: whether the user has named the table."""
     if not is_named and Path(job.path).is_file() and (tables := _tables_of(job)):
-        for name in tables:
-            import_file(
-                target,
-                replace(
-                    job,
-                    form=replace(job.form, sheet=name),
-                    name=Name("", name.lower()),
-                    tables=() if job.form.sheet else tables,
-                ),
-            )
+        _import_tables(target, job, tables)
         return
     import typer
 
@@ -177,6 +168,21 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
             raise typer.Exit(EXIT_FAILED)
 
 
+def _import_tables(target: str, job: Import, tables: list[str]) -> None:
+    """Imports the tables of a SQLite database. If one fails, those that were created before it are dropped."""
+    created: list[str] = []
+    try:
+        for name in tables:
+            form, ours = replace(job.form, sheet=name), Name("", name.lower())
+            import_file(target, replace(job, form=form, name=ours, tables=() if job.form.sheet else tables))
+            created.append(str(ours))
+    except PhantomError:
+        if created and job.mode in (None, "create") and not job.is_dry_run and job.batch_rows is None:
+            with opened(target) as db:
+                db.sql(f"DROP TABLE {', '.join(created)}")
+        raise
+
+
 def _tables_of(job: Import) -> list[str]:
     """The tables to import from a SQLite database, each under its own name; empty for other files."""
     from phantomdb.core.files.sqlite import tables as sqlite_files
@@ -201,16 +207,14 @@ def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import, *, is_name
     from phantomdb.core.files.detection.source import option_of_command
     from phantomdb.core.files.scripts import opened_script
 
-    ignored = check_options("sql", asdict(job.form), option_of_command)
+    check_options("sql", asdict(job.form), option_of_command)
     if is_named or job.mode or job.columns or job.types or job.primary_key or job.batch_rows:
         raise InvalidArgument("a SQL script names its own tables: options for a table or for batches do not apply")
     if job.is_dry_run:
         print("This is a script of SQL: its statements are run one after the other.")
         return 0
-    with opened_script(job.path, job.form.encoding) as (text, notes), open(os.devnull, "w", encoding="utf-8") as output:
-        for note in (*ignored, *notes):
-            print(f"note: {shown(note)}", file=sys.stderr)
-        shell = Shell(db, output, sys.stderr, format_name="table")
+    with opened_script(job.path, job.form.encoding) as text, open(os.devnull, "w", encoding="utf-8") as output:
+        shell = Shell(db, output, sys.stderr, format_name="table", may_skip=bool(job.form.skip_unsupported))
         try:
             status = read_all(shell, [text])
         finally:

@@ -284,7 +284,7 @@ async def import_(
     from phantomdb.core.files import importing
 
     started = time.perf_counter()
-    dialect = asdict(job.form)
+    dialect = {name: value for name, value in asdict(job.form).items() if value is not None}  # as older servers take it
     sent = asdict(job) | {"path": "", "form": dialect, "name": [job.name.schema or "", job.name.name]}
     answer: Any = Imported.of(
         await with_upload(connection, [file], lambda number, _: connection.call("import", number, sent), report)

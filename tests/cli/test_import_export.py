@@ -268,7 +268,7 @@ def test_import_discovers_the_types_of_columns(command: Command, tmp_path: Path)
     )
     assert command("import", file, "--primary-key", "id") == 0, command.errors
     assert command.output.startswith(
-        'CREATE TABLE my_file_1 (id bigint, price double precision, "when" text, '
+        'CREATE TABLE my_file_1 (id bigint, price numeric, "when" text, '
         "flag boolean, zip text, note text, PRIMARY KEY (id))\n"
     )
     assert command.sql("SELECT zip, note FROM my_file_1 WHERE id = 1") == [("00501", None)]
@@ -287,8 +287,8 @@ def test_import_takes_types_from_the_command_line(command: Command, tmp_path: Pa
     [
         (["1", "-2", None], "integer"),
         (["1", "3000000000"], "bigint"),
-        (["1", "1.5"], "double precision"),
-        (["-.5", "1e+09", "0"], "double precision"),
+        (["1", "1.5"], "numeric"),
+        (["-.5", "1e+09", "0"], "numeric"),
         (["1E5", "20E3"], "text"),
         (["0.1234567890123456"], "numeric"),
         (["9" * 30], "numeric"),
@@ -326,7 +326,7 @@ def test_texts_get_the_narrowest_type(values: list[str | None], expected: str) -
         ([1, 1 << 40], "bigint"),
         ([1 << 70], "numeric"),
         ([1 << 300], "jsonb"),
-        ([1, Decimal("1.5")], "double precision"),
+        ([1, Decimal("1.5")], "numeric"),
         (["1"], "text"),
         (["2024-01-01"], "date"),
         ([1, "a"], "jsonb"),
@@ -391,7 +391,10 @@ GRANT SELECT ON TABLE stock.city TO PUBLIC;
 
 def test_a_script_of_pg_dump_is_imported(command: Command, tmp_path: Path) -> None:
     (tmp_path / "dump.sql.gz").write_bytes(gzip.compress(DUMP.encode()))
-    assert command("import", tmp_path / "dump.sql.gz") == 0, command.errors
+    assert command("import", tmp_path / "dump.sql.gz") == 1
+    assert "plperl" in command.errors and "--skip-unsupported" in command.errors
+    command.sql("DROP SCHEMA stock")
+    assert command("import", tmp_path / "dump.sql.gz", "--skip-unsupported") == 0, command.errors
     assert command.sql("SELECT has_table_privilege('public', 'stock.city', 'SELECT')") == [(True,)]
     assert "CREATE FUNCTION is skipped" in command.errors and "CREATE TRIGGER is skipped" in command.errors
     assert command.errors.count("is skipped") == 3 and "were run, except 3 named in the warnings" in command.output
@@ -399,6 +402,31 @@ def test_a_script_of_pg_dump_is_imported(command: Command, tmp_path: Path) -> No
     assert command.sql("SELECT name FROM stock.city ORDER BY id") == [("Rome",), (None,), ("Como",)]
     assert command("import", write(tmp_path / "bad.sql", "SELECT 1;\nSELECT nothing;\n")) == 1
     assert "bad.sql stopped there" in command.errors
+
+
+@pytest.mark.parametrize(
+    "lost",
+    [
+        "CREATE RULE keep AS ON DELETE TO t DO INSTEAD NOTHING;",
+        "CREATE TRIGGER guard BEFORE DELETE ON t FOR EACH ROW EXECUTE FUNCTION missing();",
+        "CREATE EVENT TRIGGER guard ON sql_drop EXECUTE FUNCTION missing();",
+        "CREATE POLICY own ON t USING (missing(a));",
+        "ALTER TABLE t OWNER TO reader;",
+        "SET SESSION AUTHORIZATION bob; CREATE VIEW v AS TABLE t;",
+        "-- Dumped from database version 18.1\nSET row_security = off;\nCREATE TABLE page (\n    words tsvector\n);",
+    ],
+)
+def test_a_script_loses_a_rule_or_an_owner_only_if_told_to(command: Command, tmp_path: Path, lost: str) -> None:
+    dump = write(tmp_path / "dump.sql", f"CREATE TABLE IF NOT EXISTS t (a int);\n{lost}\nINSERT INTO t VALUES (1);")
+    assert command("import", dump) == 1 and "--skip-unsupported" in command.errors
+    assert command("shell", "-c", f"\\i {dump}") == 1 and command.sql("TABLE t") == []
+    assert command("import", dump, "--skip-unsupported") == 0 and "WARNING" in command.errors
+    assert command.sql("TABLE t") == [(1,)] and "all its statements" not in command.output
+
+
+def test_a_restrictive_policy_is_never_skipped(command: Command, tmp_path: Path) -> None:
+    dump = write(tmp_path / "dump.sql", "CREATE TABLE t (a int); CREATE POLICY p ON t AS RESTRICTIVE USING (no(a));")
+    assert command("import", dump, "--skip-unsupported") == 1 and "--skip-unsupported" not in command.errors
 
 
 def test_documents_are_imported_into_collections(command: Command, tmp_path: Path) -> None:

@@ -25,7 +25,8 @@ export interface ImportOptions {
   /** The options of `phantomdb import`; what is missing is detected. */
   form?: {
     kind?: string; delimiter?: string; quote?: string; null?: string; header?: boolean; encoding?: string;
-    skip?: number; decimal?: "." | ","; dates?: "dmy" | "mdy"; sheet?: string;
+    skip?: number; decimal?: "." | ","; dates?: `${"dmy" | "mdy"}${"" | `-${number}`}`; sheet?: string;
+    skip_unsupported?: boolean;
   };
 }
 

@@ -1,8 +1,8 @@
 """Infers the types of untyped data: for each column, the narrowest type that fits all its values.
 
     text    1, -20         smallest of integer, bigint, numeric          2024-05-01            date
-            1.5, 1e+09     double precision where it keeps all digits,   2024-05-01 12:00      timestamp
-                           else numeric                                  2024-05-01T12:00Z     timestamp with time zone
+            1.10, 1e+09    numeric, since a float would change           2024-05-01 12:00      timestamp
+                           the digits and the sums of amounts            2024-05-01T12:00Z     timestamp with time zone
             true, f        boolean                                       12:30, uuids          time, uuid
     JSON    numbers and booleans as they are; strings only as dates, times and uuids; objects and lists are jsonb
 
@@ -23,6 +23,7 @@ from phantomdb.core.files.detection.spellings import (
     DATES,
     NUMBERS,
     POINT,
+    SHORT_YEAR,
     Spelling,
     has_odd_sign,
     has_unit,
@@ -33,7 +34,6 @@ from phantomdb.core.values import (
     BIGINT,
     BOOL,
     DATE,
-    DOUBLE,
     INT,
     JSON,
     NUMERIC,
@@ -50,7 +50,6 @@ if TYPE_CHECKING:
 
     from phantomdb.core.files.values import ColumnData
 
-DOUBLE_DIGITS = 15  # significant digits that double precision always keeps
 NUMERIC_DIGITS = 38  # longer numbers stay text: the vector executor supports no more
 SHOWN_CHARACTERS = 40
 SAMPLE_ROWS = 100  # of a batch, tested first: most tests fail there
@@ -60,7 +59,6 @@ _ZONE = r"(Z|z|[+-](0\d|1[0-4])(:?[0-5]\d)?)"
 _INTEGER = r"^-?(0|[1-9]\d{0,17})$"
 _SPECIAL = r"NaN|nan|-?[Ii]nf(inity)?"
 _DECIMAL = rf"^(-?((0|[1-9]\d*)?\.\d*([eE][+-]?\d{{1,3}})?|(0|[1-9]\d*)([eE][+-]\d{{1,3}})?)|{_SPECIAL})$"
-_SHORT_DECIMAL = rf"^(-?(0\.)?0*[1-9]?(\.?\d){{0,14}}\.?([eE][+-]?\d{{1,2}})?|{_SPECIAL})$"
 _PATTERNS_BY_TYPE = {
     DATE: f"^{_DAY}$",
     TIMESTAMP: f"^{_DAY}([ Tt]{_CLOCK})?$",
@@ -116,7 +114,7 @@ NULL_WORDS = (
 )
 
 
-NOT_A_NUMBER = ("NaN", "nan")  # NULL among integers, a double precision value among other numbers
+NOT_A_NUMBER = ("NaN", "nan")  # NULL among integers, a value among other numbers
 
 
 class Example(NamedTuple):
@@ -164,6 +162,7 @@ class Column:
         self.start = ""  # the first value, as text
         self.numbers: dict[str, None] = {}  # some of the texts that may be numbers
         self.odd_sign = ""  # the first number such as (12) or 12-
+        self.short_year: Example | None = None  # the first date whose year has two digits
         self.tests = _TESTS
 
     def add(self, data: ColumnData, locate: Callable[[int], str]) -> None:
@@ -217,6 +216,10 @@ class Column:
         for word in set(values.unique().to_pylist()) & set(self.null_words) - self.nulls.keys():
             self.nulls[word] = first(data, word, locate)
 
+    def note_short_year(self, texts: Iterable[str], data: pa.Array, locate: Callable[[int], str]) -> None:
+        if self.short_year is None and (text := next(filter(SHORT_YEAR.match, texts), None)) is not None:
+            self.short_year = first(data, text, locate)
+
     def note_numbers(self, texts: Sequence[str]) -> None:
         """Keeps a sample: the first texts, and of later ones those that have more than digits."""
         self.odd_sign = self.odd_sign or next(filter(has_odd_sign, texts), "")
@@ -254,6 +257,8 @@ class Column:
             return False
         if POINT in spellings or COMMA in spellings:
             self.note_numbers(distinct or values.slice(0, SAMPLE_ROWS).to_pylist())
+        if not spellings.keys().isdisjoint(DATES):
+            self.note_short_year(distinct, data, locate)
         if BOOL in fitting:
             self.letters |= set(values.unique().to_pylist())
         self.possible, self.spellings, self.differing = fitting, spellings, differing
@@ -341,19 +346,12 @@ def _class_of(value: object) -> tuple[Type, ...]:
         return (BOOL, JSON)
     if value.__class__ is int:
         if -_INT_MAX - 1 <= value <= _INT_MAX:
-            return (INT, BIGINT, DOUBLE, NUMERIC, JSON)
+            return (INT, BIGINT, NUMERIC, JSON)
         if -1 << 63 <= value < 1 << 63:
             return (BIGINT, NUMERIC, JSON)
         value = Decimal(value)
     if value.__class__ is Decimal:
-        digits = len(value.as_tuple().digits)
-        return (
-            (DOUBLE, NUMERIC, JSON)
-            if digits <= DOUBLE_DIGITS
-            else (NUMERIC, JSON)
-            if digits <= NUMERIC_DIGITS
-            else (JSON,)
-        )
+        return (NUMERIC, JSON) if len(value.as_tuple().digits) <= NUMERIC_DIGITS else (JSON,)
     return (JSON,)
 
 
@@ -415,16 +413,11 @@ def _is_decimal(values: pa.Array) -> bool:
     return _matches(_DECIMAL)(values)
 
 
-def _is_double(values: pa.Array) -> bool:
-    return _is_decimal(values) and _matches(_SHORT_DECIMAL)(values)
-
-
 # Narrowest first.
 _TESTS: dict[Type, Callable[[pa.Array], bool]] = {
     BOOL: _matches("^((?i:true|false)|t|f)$"),
     INT: _is_int,
     BIGINT: _matches(_INTEGER),
-    DOUBLE: _is_double,
     NUMERIC: _is_decimal,
     DATE: _has_day(_PATTERNS_BY_TYPE[DATE]),
     TIMESTAMP: _has_day(_PATTERNS_BY_TYPE[TIMESTAMP]),
@@ -434,9 +427,9 @@ _TESTS: dict[Type, Callable[[pa.Array], bool]] = {
     TEXT: lambda _values: True,
 }
 _JSON_TESTS = (
-    {DOUBLE: _matches("^-?Infinity$")}
+    {NUMERIC: _matches("^-?Infinity$")}
     | {type_: _TESTS[type_] for type_ in (*_PATTERNS_BY_TYPE, TEXT)}
     | {JSON: _TESTS[TEXT]}
 )  # JSON has no infinite numbers
-_WHOLE, _NUMBERS, _DATED = (INT, BIGINT), (INT, BIGINT, DOUBLE, NUMERIC), (DATE, TIMESTAMP, TIMESTAMPTZ)
-_WIDER = {INT: (BIGINT, DOUBLE, NUMERIC), DOUBLE: (NUMERIC,), DATE: (TIMESTAMP,)}
+_WHOLE, _NUMBERS, _DATED = (INT, BIGINT), (INT, BIGINT, NUMERIC), (DATE, TIMESTAMP, TIMESTAMPTZ)
+_WIDER = {INT: (BIGINT, NUMERIC), BIGINT: (NUMERIC,), DATE: (TIMESTAMP,)}

@@ -49,6 +49,16 @@ class Marks(NamedTuple):
     is_padded: bool
 
 
+# Left to itself, DuckDB downloads and loads an extension whenever a statement may need one.
+_SNIFFING: dict[str, str | bool | int | float | list[str]] = {
+    "threads": 1,
+    "autoinstall_known_extensions": False,
+    "autoload_known_extensions": False,
+    "allow_community_extensions": False,
+    "python_enable_replacements": False,
+}
+
+
 def find_marks(text: str, delimiter: str | None, quote: str | None, folder: str | None = None) -> Marks:
     """Detects the delimiter and the quote of a CSV file, unless they are given. `text`: whole lines from the beginning
     of a file, without the lines above the table. `folder`: for a temporary file."""
@@ -61,7 +71,7 @@ def find_marks(text: str, delimiter: str | None, quote: str | None, folder: str 
 def _sniffed(text: str, delimiter: str | None, quote: str | None, folder: str | None) -> tuple[str, str]:
     import duckdb
 
-    with system.temporary_file(folder) as file, duckdb.connect(config={"threads": 1}) as connection:
+    with system.temporary_file(folder) as file, duckdb.connect(config=_SNIFFING) as connection:
         file.write(text.encode())
         file.flush()
         explicit = {"delim": delimiter, "quote": quote}

@@ -20,13 +20,13 @@ from phantomdb.core.files.detection.spellings import (
     DAY_FIRST,
     NUMBERS,
     POINT,
-    SHORT_YEAR,
     Spelling,
     is_grouped,
     taken_for,
+    with_century,
 )
 from phantomdb.core.files.values import Batch
-from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NUMERIC, TEXT, Kind, Type
+from phantomdb.core.values import BIGINT, BOOL, INT, NUMERIC, TEXT, Kind, Type
 
 if TYPE_CHECKING:
     from phantomdb.core.files.values import ColumnData
@@ -50,6 +50,7 @@ class Reading(NamedTuple):
     type: Type
     spelling: Spelling | None = None
     nulls: tuple[str, ...] = ()
+    first_year: int | None = None  # of the hundred that two digits stand for
 
     def texts(self, data: ColumnData) -> ColumnData:
         """A column in the spelling that our casts read. A date in the wrong spelling is marked, so that they reject
@@ -77,6 +78,8 @@ class Reading(NamedTuple):
     def text(self, text: str) -> str:
         if self.spelling is None:
             return text
+        if self.first_year is not None:
+            text = with_century(text, self.first_year)
         read = self.spelling.read(text)
         if read is None and self.spelling in DATES and any(other.read(text) for other in DATES):
             return f"{text} ({self.spelling.words}?)"
@@ -121,6 +124,8 @@ class TypedColumn(Column):
         distinct = rest.unique().to_pylist()
         if POINT in self.counts:
             self.note_numbers(distinct)
+        else:
+            self.note_short_year(distinct, data, locate)
         read = [{text: spelling.read(text) for text in distinct} for spelling in self.counts]
         for spelling, texts in zip(self.counts, read, strict=True):
             self.counts[spelling] += sum(text is not None for text in texts.values())
@@ -141,6 +146,7 @@ class Hints(NamedTuple):
     decimal: str | None = None
     dates: str | None = None
     delimiter: str = ","
+    first_year: int | None = None
 
 
 def _spellings(column: Column, spellings: Sequence[Spelling]) -> list[Spelling]:
@@ -160,9 +166,12 @@ class Decision:
         self.others = {column: what for column in columns if (what := self.other_than_numbers(column))}
         self.decimal = self.decided(NUMBERS, hints.decimal)
         self.dates = self.decided(DATES, hints.dates)
-        self.readings = [self.reading(name, column) for name, column in zip(names, columns, strict=True)]
+        self.readings = [
+            self.with_years(name, column, self.reading(name, column))
+            for name, column in zip(names, columns, strict=True)
+        ]
         for name, column, reading in zip(names, columns, self.readings, strict=True):
-            self.note_completed(name, column, reading.spelling)
+            self.note_sign(name, column, reading.spelling)
         self.note_null_words()
 
     def other_than_numbers(self, column: Column) -> str | None:
@@ -207,7 +216,7 @@ class Decision:
                     f'column {name}: "{min(column.letters)}" is read as boolean '
                     f"({self.option('type', f'{name}=text')} keeps it)"
                 )
-            if plain in (INT, BIGINT, DOUBLE, NUMERIC) and _OF_DATES.search(name) and _COUNTED.fullmatch(column.start):
+            if plain in (INT, BIGINT, NUMERIC) and _OF_DATES.search(name) and _COUNTED.fullmatch(column.start):
                 self.notes.append(
                     f"column {name} has numbers as {column.start}, and no dates: spreadsheets count days "
                     "since 1899-12-30, programs seconds since 1970"
@@ -245,6 +254,19 @@ class Decision:
                 f"({self.option('null', column.only_words.text)} if that means no value)"
             )
         return Reading(plain)
+
+    def with_years(self, name: str, column: Column, reading: Reading) -> Reading:
+        """No file tells whether 65 is a year of birth or the end of a loan, so only the user can give the century."""
+        if column.short_year is None or reading.type.kind not in _DATED:
+            return reading
+        if self.hints.first_year is None:
+            order = (reading.spelling or self.dates or DAY_FIRST).value
+            raise AmbiguousFile(
+                f'{column.short_year.location}: "{column.short_year.text}" in column {name} has no century: use '
+                f"{self.option('dates', f'{order}-1900')} or {self.option('dates', f'{order}-2000')}, or any other "
+                "first of the hundred years that are meant"
+            )
+        return reading._replace(spelling=self.dates, first_year=self.hints.first_year)
 
     def spelling(self, name: str, column: Column, spellings: Sequence[Spelling]) -> Spelling:
         """The spelling that the user, the column itself or the other columns imply."""
@@ -287,11 +309,10 @@ class Decision:
         if grouped is not None:
             self.note_reading(name, column, grouped, f"the number {spelling.read(grouped)}")
 
-    def note_completed(self, name: str, column: Column, spelling: Spelling | None) -> None:
-        """Adds a note if the spelling supplies what the text does not say: a minus sign, or a century."""
-        text = column.odd_sign if spelling in NUMBERS else column.start if SHORT_YEAR.match(column.start) else ""
-        if spelling is not None and (read := spelling.read(text)) is not None:
-            self.note_reading(name, column, text, read)
+    def note_sign(self, name: str, column: Column, spelling: Spelling | None) -> None:
+        """Adds a note if the spelling supplies a minus sign that the text lacks."""
+        if spelling is not None and spelling in NUMBERS and (read := spelling.read(column.odd_sign)) is not None:
+            self.note_reading(name, column, column.odd_sign, read)
 
     def note_reading(self, name: str, column: Column, text: str, read: str) -> None:
         way = "" if isinstance(column, TypedColumn) else f" ({self.option('type', f'{name}=text')} keeps it)"

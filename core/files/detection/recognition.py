@@ -1,15 +1,13 @@
-"""Detects a file's compression, format and encoding, and provides it uncompressed, with text in UTF-8.
+"""Detects a file's compression and format, and provides it uncompressed, with text in UTF-8.
 
     trips.csv.gz  -->  trips.csv in Windows-1252  -->  the same in UTF-8
 
-Magic numbers and byte order marks are trusted. Text without a mark is UTF-8 if all of it is valid; otherwise the
-encoding is guessed, with a note. Each step that changes a file writes a temporary one, since most formats are read
-twice.
+Magic numbers are trusted, and decoding.py reads the text. Each step that changes a file writes a temporary one, since
+most formats are read twice.
 """
 
 from __future__ import annotations
 
-import codecs
 import lzma
 import re
 import shutil
@@ -21,10 +19,10 @@ from functools import partial
 from pathlib import PurePath
 from typing import IO, TYPE_CHECKING, Any, NamedTuple
 
-from phantomdb.core.errors.statements import BadFileFormat, CharacterNotInRepertoire
+from phantomdb.core.errors.statements import BadFileFormat
+from phantomdb.core.files.decoding import HEAD_BYTES, Option, advice, in_utf8
 from phantomdb.core.files.detection.drawn_tables import as_cells
-from phantomdb.core.files.detection.encodings import MARKS, guessed, wide_encoding
-from phantomdb.core.files.files import BLOCK_BYTES, encoding_named, nesting_checked, opened
+from phantomdb.core.files.files import BLOCK_BYTES, nesting_checked, opened
 from phantomdb.core.support import system
 
 if TYPE_CHECKING:
@@ -78,7 +76,6 @@ _DAMAGED = (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError, zipfile.B
 _ESCAPED = re.compile(rb'[^\\]\\"[^,;\t|\r\n"]')
 _CLIENT_ENCODING = re.compile(rb"^SET client_encoding = '(LATIN\d+|WIN\d+)';", re.MULTILINE)  # of pg_dump
 NewFile = Callable[[], tuple[IO[bytes], str]]
-GUESSED_FROM = 1 << 16  # bytes of lines that are not ASCII
 
 
 class Recognized(NamedTuple):
@@ -88,7 +85,6 @@ class Recognized(NamedTuple):
     path: str
     kind: str
     name: str
-    notes: list[str]
     has_escapes: bool  # quotes inside cells are escaped with a backslash
     folder: str | None  # for temporary files
 
@@ -99,27 +95,27 @@ def recognized(
     name: str,
     kind: str | None,
     encoding: str | None,
-    option: Callable[[str, str], str],
+    option: Option,
     folder: str | None = None,
 ) -> Iterator[Recognized]:
-    """Unpacks a file if need be, and detects its format and encoding. `folder`: for temporary files. May raise
+    """Unpacks a file if need be, and detects its format. `folder`: for temporary files. May raise
     BadFileFormat, CharacterNotInRepertoire or FileMissing."""
-    notes: list[str] = []
     with ExitStack() as stack:
         new_file = partial(_temporary, stack, folder)
         path, name = _unpacked(path, name, new_file)
         with opened(path) as file:
-            head = file.read(4096)
-        kind = kind or _kind(head, name)
-        has_escapes = False
+            head = file.read(HEAD_BYTES)
+        is_stated, kind = kind is not None, kind or _kind(head, name)
         if kind == "sql" and encoding is None and (declared := _CLIENT_ENCODING.search(head)):
             encoding = declared[1].decode()
         if kind in TEXTS:
-            path, has_escapes = _plain_text(path, head, encoding, new_file, notes, option)
+            if not is_stated and encoding is None:
+                _refuse_binary(head, option)
+            path = stack.enter_context(in_utf8(path, encoding, option, folder))
         if kind == "csv":
             path = _without_lines(_without_end(path, new_file), new_file)
         with nesting_checked():
-            yield Recognized(path, kind, name, notes, has_escapes, folder)
+            yield Recognized(path, kind, name, kind == "csv" and _has_escapes(path), folder)
 
 
 def kind_of(path: str, name: str) -> str:
@@ -225,11 +221,6 @@ def _kind(head: bytes, name: str) -> str:
     for magic, kind in _KINDS.items():
         if head.startswith(magic):
             return kind
-    if len(_CONTROLS.findall(head)) > len(head) // 20 and not _is_wide(head):
-        raise BadFileFormat(
-            "this is neither text nor another format that can be read: CSV, JSON, Parquet, Arrow, "
-            "workbooks, SQLite databases"
-        )
     text = _start(head)
     if re.match(r"\s*<(!doctype html|html|table|\?xml)", text, re.IGNORECASE):
         raise BadFileFormat(
@@ -244,9 +235,12 @@ def _kind(head: bytes, name: str) -> str:
     return "jsonl" if is_json else "csv"
 
 
-def _is_wide(head: bytes) -> bool:
-    """UTF-16 and UTF-32."""
-    return head.startswith(tuple(bom for bom, _ in MARKS)) or wide_encoding(head) is not None
+def _refuse_binary(head: bytes, option: Option) -> None:
+    if len(_CONTROLS.findall(head)) > len(head) // 20:
+        raise BadFileFormat(
+            "line 1: this is neither text in UTF-8 nor another format that can be read (Parquet, Arrow, workbooks, "
+            f"SQLite databases). If it is text, {advice(option)}"
+        )
 
 
 def _start(head: bytes) -> str:
@@ -254,41 +248,13 @@ def _start(head: bytes) -> str:
     return head.replace(b"\0", b"").decode("utf-8", "replace").lstrip("\ufeff\ufffd")
 
 
-# -------------------------------------------------------------------- encodings
+# -------------------------------------------------------------------- CSV
 
 
-def _plain_text(
-    path: str, head: bytes, encoding: str | None, new_file: NewFile, notes: list[str], option: Callable[[str, str], str]
-) -> tuple[str, bool]:
-    """(the path of the text in UTF-8, whether quotes are escaped with backslashes)"""
-    mark = next((name for bom, name in MARKS if head.startswith(bom)), None)
-    actual = mark or (None if encoding is None else encoding_named(encoding, is_any=True)) or wide_encoding(head)
-    if actual in (None, "utf-8"):
-        survey = _Survey(path, is_declared=actual is not None)
-        if survey.is_utf8:
-            return path, survey.has_escapes
-        actual = guessed(bytes(survey.foreign))
-        notes.append(
-            f"the file is not UTF-8, and is read as {_display_name(actual)} "
-            f"({option('encoding', 'NAME')} says otherwise)"
-        )
-    target, plain = new_file()
-    decoder = codecs.getincrementaldecoder(actual or "")()
-    lines = 1
+def _has_escapes(path: str) -> bool:
+    """Whether quotes inside cells have a backslash before them."""
     with opened(path) as file:
-        while True:
-            data = file.read(BLOCK_BYTES)
-            try:
-                text = decoder.decode(data, final=not data)
-            except UnicodeDecodeError as error:
-                line = lines + data[: error.start].count(b"\n")
-                raise CharacterNotInRepertoire(f"line {line}: the file is not in {actual}") from None
-            lines += text.count("\n")
-            target.write(text.encode("utf-8", "surrogatepass"))
-            if not data:
-                break
-    target.flush()
-    return plain, _Survey(plain, is_declared=True).has_escapes
+        return any(b'\\"' in data and _ESCAPED.search(data) for data in iter(partial(file.read, BLOCK_BYTES), b""))
 
 
 def _without_end(path: str, new_file: NewFile) -> str:
@@ -317,43 +283,3 @@ def _without_lines(path: str, new_file: NewFile) -> str:
     target.write(text.encode())
     target.flush()
     return plain
-
-
-def _display_name(encoding: str) -> str:
-    return encoding.replace("cp125", "Windows-125")
-
-
-class _Survey:
-    """One pass over the whole text: whether it is UTF-8, and whether it has escapes."""
-
-    def __init__(self, path: str, *, is_declared: bool) -> None:
-        self.is_utf8, self.has_escapes = True, False
-        self.foreign = bytearray()  # lines that are not ASCII
-        decoder = codecs.getincrementaldecoder("utf-8")()
-        is_ascii, lines = True, 1
-        with opened(path) as file:
-            while data := file.read(BLOCK_BYTES):
-                if not self.has_escapes and b'\\"' in data:
-                    self.has_escapes = _ESCAPED.search(data) is not None
-                if self.is_utf8 and not (is_ascii and data.isascii()):
-                    try:
-                        decoder.decode(data)
-                    except UnicodeDecodeError as error:
-                        if is_declared or not is_ascii or _has_utf8(data):
-                            line = lines + data[: error.start].count(b"\n")
-                            raise CharacterNotInRepertoire(
-                                f"line {line}: invalid byte sequence for encoding UTF8, which the rest is in"
-                            ) from None
-                        self.is_utf8 = False
-                    is_ascii = False
-                if not self.is_utf8 and len(self.foreign) < GUESSED_FROM:
-                    for text in data.splitlines(keepends=True):
-                        if not text.isascii():
-                            self.foreign += text[:1000]
-                lines += data.count(b"\n")
-
-
-def _has_utf8(data: bytes) -> bool:
-    """Whether the data has more multi-byte UTF-8 sequences than chance would explain."""
-    pairs = len(re.findall(rb"[\xc3-\xf4][\x80-\xbf]+", data))
-    return pairs > 2 and pairs > 0.7 * len(re.findall(rb"[\x80-\xff]+", data))

@@ -22,13 +22,15 @@ from msgspec.structs import asdict
 
 from phantomdb.core.errors.statements import AmbiguousFile, BadFileFormat, InvalidParameterValue
 from phantomdb.core.files import files
-from phantomdb.core.files.arguments import check_options, option_of_load
+from phantomdb.core.files.arguments import FLAGS, check_options, option_of_copy, option_of_load
 from phantomdb.core.files.column_names import names_of_columns
+from phantomdb.core.files.decoding import Option
 from phantomdb.core.files.detection import layouts
 from phantomdb.core.files.detection.discovery import NULL_WORDS, Column
 from phantomdb.core.files.detection.json_layouts import Layout, find_layout
 from phantomdb.core.files.detection.readings import Decision, Hints, Reading, TypedColumn, read_batches
 from phantomdb.core.files.detection.recognition import Recognized, recognized
+from phantomdb.core.files.detection.spellings import DATES_OPTION
 from phantomdb.core.files.files import FileFormat, Report, location_of, opened, rereadable
 from phantomdb.core.files.formats import columnar, csv, json
 from phantomdb.core.files.formats.batches import batches_of, header_of
@@ -38,7 +40,6 @@ from phantomdb.core.values import Type
 KINDS = ("csv", "jsonl", "parquet", "arrow", "excel", "text")
 TAIL_BYTES = 1 << 16  # searched for a footer
 SAMPLED_ROWS, SAMPLED_BYTES = 3, 16 << 20  # a sample has that many rows, or one if they are larger than that
-Option = Callable[[str, str], str]
 
 
 class Dialect(Struct, frozen=True):
@@ -52,15 +53,16 @@ class Dialect(Struct, frozen=True):
     encoding: str | None = None
     skip: int | None = None  # lines above the table; 0: all lines are rows, the empty ones too
     decimal: str | None = None  # . or ,
-    dates: str | None = None  # dmy or mdy
+    dates: str | None = None  # dmy or mdy; dmy-1930 also says that years of two digits are 1930 to 2029
     sheet: str | None = None
+    skip_unsupported: bool | None = None  # of a dump or a SQLite database: rules that cannot be kept are left out
 
     def __post_init__(self) -> None:
         """Raises InvalidParameterValue for an option that is not valid."""
         for name, value in asdict(self).items():
-            wanted = int if name in ("skip", "header") else str
+            wanted = int if name in ("skip", "header", "skip_unsupported") else str
             if value is not None and not isinstance(value, wanted):
-                what = {"skip": "a number of lines", "header": "true or false"}.get(name, "a text")
+                what = "a text" if wanted is str else "a number of lines" if name == "skip" else "true or false"
                 raise InvalidParameterValue(f"{name} is {what}, not {value!r}")
         if self.skip is not None and self.skip < 0:
             raise InvalidParameterValue("skip is a number of lines")
@@ -70,26 +72,24 @@ class Dialect(Struct, frozen=True):
         for name, value, choices in (
             ("format", self.kind, KINDS),
             ("decimal", self.decimal, (".", ",")),
-            ("dates", self.dates, ("dmy", "mdy")),
         ):
             if value is not None and value not in choices:
                 raise InvalidParameterValue(f'"{value}" is not a valid value of {name}: use {" or ".join(choices)}')
-
-
-def option_of_copy(name: str, value: str) -> str:
-    """An option as COPY with FORMAT auto takes it."""
-    return f"{name.upper()} '{value}'"
+        if self.dates is not None and not DATES_OPTION.fullmatch(self.dates):
+            raise InvalidParameterValue(f'"{self.dates}" is not a valid value of dates: use dmy or mdy, or as dmy-1930')
 
 
 def option_of_request(name: str, value: str) -> str:
     """A parameter of POST /import, as it is written in a URL."""
-    return f"{name}={({'yes': 'true', 'no': 'false'} if name == 'header' else {}).get(value) or quote(value, safe='')}"
+    return f"{name}={({'yes': 'true', 'no': 'false'} if name in FLAGS else {}).get(value) or quote(value, safe='')}"
 
 
 def option_of_command(name: str, value: str) -> str:
     """An option as `phantomdb import` takes it."""
     if name == "header":
         return "--header" if value == "yes" else "--no-header"
+    if name == "skip_unsupported":
+        return "--skip-unsupported"
     text = f'"{value}"' if " " in value or not value or set(value) & set("\\$*?#'`&|;<>()") else value
     return f"--{name} {text}"
 
@@ -128,7 +128,8 @@ class SourceFile:
 
     def __init__(self, detected: Recognized, dialect: Dialect, option: Option) -> None:
         self.path, self.kind, self.dialect, self.option = detected.path, detected.kind, dialect, option
-        self.notes = [*detected.notes, *check_options(self.kind, asdict(dialect), option)]
+        check_options(self.kind, asdict(dialect), option)
+        self.notes: list[str] = []
         self.readings: list[Reading] = []
 
     @cached_property
@@ -160,7 +161,8 @@ class SourceFile:
                 column.add(data, last.locate)
         if last is not None and last.row_count > 1 and self.kind in ("csv", "excel"):
             self.note_total([column[-1].as_py() for column in last.columns], last.locate(last.row_count - 1))
-        hints = Hints(self.dialect.decimal, self.dialect.dates, self.delimiter)
+        order, _, year = (self.dialect.dates or "").partition("-")
+        hints = Hints(self.dialect.decimal, order or None, self.delimiter, int(year) if year else None)
         names = [name or f"column{position}" for position, name in enumerate(self.names, 1)]
         decision = Decision(names, columns, hints, self.option)
         self.readings = decision.readings
@@ -343,7 +345,7 @@ class _Json(SourceFile):
         self.is_lines = detected.name.lower().endswith((".jsonl", ".ndjson"))  # then a single object is one row
         self.is_extended = json.is_extended(self.path)
         if self.is_lines:
-            self.notes = [*detected.notes, *check_options("lines", asdict(dialect), option)]
+            check_options("lines", asdict(dialect), option)
 
     @cached_property
     def layout(self) -> Layout:
@@ -407,7 +409,7 @@ class _Excel(SourceFile):
         ]
         with opened(self.path) as file:
             if empty and self.cells and lacks_results(file):
-                self.notes.append(
+                raise BadFileFormat(
                     f"{', '.join(empty)}: the results of formulas are not in the file; open it in a "
                     "spreadsheet, and save it"
                 )
@@ -468,7 +470,6 @@ class _Sqlite(SourceFile):
             if column.place_in_key
         )
         if any(has_nulls or name not in columns for _, name, has_nulls in key):
-            self.notes.append(f"{self.table}: the primary key is not kept: a column of it has NULL, or is not read")
             return ()
         return [name for _, name, _ in key]
 

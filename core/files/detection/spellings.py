@@ -115,7 +115,15 @@ _DATETIME_SPELLINGS = [
         rf"{_MONTH} (?P<day>\d{{1,2}})(?:st|nd|rd|th)?,? (?P<year>\d{{4}})",
     )
 ]
-SHORT_YEAR = re.compile(r"\d{1,2}([/.])\d{1,2}\1\d\d(?!\d)", re.ASCII)
+SHORT_YEAR = re.compile(r"(\s*\d{1,2}([-/. ])(?:\d{1,2}|[A-Za-z]{3,9})\2)(\d\d)(?![\d:])")
+DATES_OPTION = re.compile(r"(dmy|mdy)(-[1-9]\d{3})?", re.ASCII)
+
+
+def with_century(text: str, first_year: int) -> str:
+    """Completes a year of two digits to one of the hundred from `first_year` on: 31/12/65 is 31/12/1965 after 1930."""
+    if (match := SHORT_YEAR.match(text)) is None:
+        return text
+    return f"{match[1]}{first_year + (int(match[3]) - first_year) % 100}{text[match.end() :]}"
 
 
 def _day(match: re.Match[str], day_first: bool) -> tuple[int, int, int] | None:
@@ -130,7 +138,7 @@ def _day(match: re.Match[str], day_first: bool) -> tuple[int, int, int] | None:
         return None
     if len(last) < 4 and (mark == "-" or len(last) < 2 or (mark == "." and len(first + second) < 4)):
         return None  # 24-03-15 may begin with the year, 10.4.12 may be a version
-    year = int(last) if len(last) == 4 else int(last) + (2000 if int(last) < 70 else 1900)
+    year = int(last) if len(last) == 4 else 2000 + int(last)  # only to recognize a date: see with_century()
     return (year, int(second), int(first)) if day_first else (year, int(first), int(second))
 
 

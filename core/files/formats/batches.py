@@ -1,4 +1,5 @@
 """Reads a file of a stated format as batches of rows, for COPY. source.py detects formats that are not stated.
+Text is in UTF-8 here: decoding.py converts other encodings first.
 
 Bounded memory: a file is read in blocks of a few MiB. Text and CSV give columns of text, read by pyarrow.
 
@@ -9,10 +10,8 @@ not counted in messages).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
-from phantomdb.core.errors.statements import CharacterNotInRepertoire
-from phantomdb.core.files.detection.encodings import wide_encoding
 from phantomdb.core.files.files import FileFormat, Report, opened
 from phantomdb.core.files.values import Batch
 
@@ -23,13 +22,10 @@ def batches_of(
     names: Sequence[str],
     is_named: bool,
     report: Report | None = None,
-    warn: Callable[[str], None] | None = None,
 ) -> tuple[Sequence[str], Iterator[Batch]]:
     """(columns, rows) of a file. Text and CSV are matched by position, other formats by name: these return only the
     columns that the file has, unless `is_named`. `report` is called with the bytes read so far. May raise
     BadFileFormat, CharacterNotInRepertoire or UndefinedColumn."""
-    if form.kind in ("text", "csv", "jsonl"):
-        require_narrow(path)
     if form.kind == "text":
         from phantomdb.core.files.formats.text import TextFile
 
@@ -37,7 +33,7 @@ def batches_of(
     if form.kind == "csv":
         from phantomdb.core.files.formats.csv import batches
 
-        return names, batches(path, form, names, report, warn=warn)
+        return names, batches(path, form, names, report, is_strict=True)
     if form.kind == "jsonl":
         from phantomdb.core.files.formats import json
 
@@ -45,13 +41,6 @@ def batches_of(
     from phantomdb.core.files.formats import columnar
 
     return columnar.batches(path, form.kind, names, is_named, report)
-
-
-def require_narrow(path: str) -> None:
-    """Raises CharacterNotInRepertoire if the file is in UTF-16 or UTF-32."""
-    with opened(path) as file:
-        if encoding := wide_encoding(file.read(4096)):
-            raise CharacterNotInRepertoire(f"the file is in {encoding.upper()}, which only FORMAT auto reads")
 
 
 def header_of(path: str, file_format: FileFormat) -> list[str]:
@@ -62,7 +51,5 @@ def header_of(path: str, file_format: FileFormat) -> list[str]:
         fields = first_record(path, file_format)
     else:
         with opened(path) as file:
-            fields = (
-                file.readline().decode(file_format.encoding, "replace").strip("\ufeff\r\n").split(file_format.delimiter)
-            )
+            fields = file.readline().decode(errors="replace").strip("\ufeff\r\n").split(file_format.delimiter)
     return fields[:-1] if len(fields) > 1 and fields[-1] == "" else fields

@@ -1,6 +1,6 @@
 """CSV files as batches of rows.
 
-    file --> UTF-8 --> blocks of whole records (csv_records.pyx) --> pyarrow --> columns of text
+    file in UTF-8 --> blocks of whole records (csv_records.pyx) --> pyarrow --> columns of text
 
 pyarrow gets one block at a time. If it reads the file itself, it loses a line break inside a cell at its own block
 boundaries, takes everything after an unclosed quote for one cell, and rejects cells larger than a block.
@@ -17,7 +17,7 @@ from typing import IO, TYPE_CHECKING, NoReturn
 
 from phantomdb.core._ext.text.csv_records import PlainCells, inner_quote, records_end
 from phantomdb.core.errors.statements import BadFileFormat, CharacterNotInRepertoire
-from phantomdb.core.files.files import BLOCK_BYTES, FileFormat, Report, match_header, opened, right_width
+from phantomdb.core.files.files import BLOCK_BYTES, FileFormat, Report, count_lines, match_header, opened, right_width
 from phantomdb.core.files.values import Batch
 
 if TYPE_CHECKING:
@@ -32,10 +32,6 @@ class _Blocks:
     def __init__(self, file: IO[bytes], path: str, file_format: FileFormat) -> None:
         self._file, self._path = file, path
         self._delimiter, self._quote = ord(file_format.delimiter), file_format.quote.encode()
-        self._encoding = file_format.encoding
-        self._decoder = (
-            None if file_format.encoding == "utf-8" else codecs.getincrementaldecoder(file_format.encoding)()
-        )
         self._plain = (
             PlainCells(
                 self._delimiter,
@@ -57,18 +53,18 @@ class _Blocks:
 
     def _read(self, size: int) -> bytes:
         """Empty at the end of the file."""
-        data = self._decoded(size)
+        data = self._next_bytes(size)
         while self._plain is not None and data:
             whole = bytearray(data)
-            while not self._doubles_quotes and whole.endswith(self._quote) and (more := self._decoded(1)):
+            while not self._doubles_quotes and whole.endswith(self._quote) and (more := self._next_bytes(1)):
                 whole += more
             if data := self._plain.read(bytes(whole)):
                 break
-            data = self._decoded(size)
+            data = self._next_bytes(size)
         return data
 
-    def _decoded(self, size: int) -> bytes:
-        """The next bytes in UTF-8, without those above the first line."""
+    def _next_bytes(self, size: int) -> bytes:
+        """The next bytes, without those above the first line."""
         while True:
             data = self._file.read(size if self._left is None else min(size, self._left))
             if self._left is not None:
@@ -76,13 +72,6 @@ class _Blocks:
             is_end = not data
             if self._is_at_start:
                 data, self._is_at_start = data.removeprefix(codecs.BOM_UTF8), False
-            if self._decoder is not None:
-                try:
-                    data = self._decoder.decode(data, final=is_end).encode()
-                except UnicodeDecodeError:
-                    raise CharacterNotInRepertoire(
-                        f"after line {self.line}: the file is not in {self._encoding}"
-                    ) from None
             while self._above and data:
                 _, end, data = data.partition(b"\n" if b"\n" in data or b"\r" not in data else b"\r")
                 self._above -= len(end)
@@ -136,11 +125,6 @@ class _Blocks:
             f"line {line}: a quoted cell begins here, and the quote is never closed. To put a quote "
             "into a cell, double it and quote the cell"
         )
-
-
-def count_lines(data: bytes) -> int:
-    """How many lines end in it."""
-    return data.count(b"\n") or data.count(b"\r")
 
 
 def first_record(path: str, file_format: FileFormat) -> list[str]:
@@ -242,10 +226,11 @@ def batches(
     names: Sequence[str],
     report: Report | None = None,
     dropped: Callable[[int], None] | None = None,
-    warn: Callable[[str], None] | None = None,
+    *,
+    is_strict: bool = False,
 ) -> Iterator[Batch]:
-    """Reads a CSV file in batches. `dropped` is called with the number of empty rows skipped, and `warn` for the first
-    cell that PostgreSQL reads otherwise. May raise BadFileFormat or CharacterNotInRepertoire."""
+    """Reads a CSV file in batches. `dropped` is called with the number of empty rows skipped. `is_strict`: a cell
+    that PostgreSQL reads otherwise is refused. May raise BadFileFormat or CharacterNotInRepertoire."""
     first = first_record(path, file_format)
     if not first or not names:
         return
@@ -266,12 +251,11 @@ def batches(
                 end = records_end(block, ord(file_format.delimiter), ord(file_format.quote), True)[0] or len(block)
                 line += count_lines(block[:end])
                 block, is_header_pending = block[end:], False
-            if warn and (at := inner_quote(block, ord(file_format.delimiter), ord(file_format.quote))) >= 0:
-                warn(
-                    f"line {line + count_lines(block[:at])}: a quote inside a cell is stored, where PostgreSQL begins "
-                    "a quoted part; quote the whole cell, with no blank before it"
+            if is_strict and (at := inner_quote(block, ord(file_format.delimiter), ord(file_format.quote))) >= 0:
+                raise BadFileFormat(
+                    f"line {line + count_lines(block[:at])}: a quote stands inside a cell: quote the whole cell, with "
+                    "no blank before it, or use FORMAT auto, which stores such a quote"
                 )
-                warn = None
             if block and (len(cells) == 1 or block.strip(b"\r\n")):
                 yield from _batch(block, line, file_format, names, cells, dropped)
 

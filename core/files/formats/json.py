@@ -15,6 +15,7 @@ from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
 
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.errors.statements import BadFileFormat, CharacterNotInRepertoire, UndefinedColumn
+from phantomdb.core.files.exact_casts import decimal128
 from phantomdb.core.files.files import Report, opened
 from phantomdb.core.files.formats import json_spellings
 from phantomdb.core.files.values import Batch
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     import msgspec
 
 BATCH_ROWS = 8_192
+DOUBLE_DIGITS = 15  # that a double always keeps
 _EXTENDED = re.compile(
     rb'\{\s*"\$(oid|date|numberLong|numberInt|numberDouble|numberDecimal|binary|uuid|timestamp|regex'
     rb'|minKey|maxKey)"\s*:'
@@ -204,6 +206,17 @@ def is_extended(path: str) -> bool:
         return _EXTENDED.search(file.read(1 << 16)) is not None
 
 
+def _number(text: str) -> object:
+    """A fraction of a document is a double, as in MongoDB, unless that would change its digits."""
+    number = float(text)
+    if len(text) <= DOUBLE_DIGITS and "e" not in text.lower():
+        return number
+    exact = Decimal(text)
+    if exact in (Decimal(repr(number)), Decimal(f"{number:.{len(exact.as_tuple().digits)}g}")):
+        return number
+    return decimal128(exact)
+
+
 def documents(path: str, report: Report | None = None) -> Iterator[dict[str, Any]]:
     """Reads a file's documents for a collection, with ObjectIds, dates and the like if the file is Extended JSON. May
     raise BadFileFormat."""
@@ -212,10 +225,10 @@ def documents(path: str, report: Report | None = None) -> Iterator[dict[str, Any
     for item in items(path, report):
         text = bytes(item.data)
         try:
-            document = json_util.loads(text)
+            document = json_util.loads(text, parse_float=_number)
         except (ValueError, TypeError) as error:
             try:
-                document = json_util.loads(_DATE.sub(rb"\1T", _strict(text)))
+                document = json_util.loads(_DATE.sub(rb"\1T", _strict(text)), parse_float=_number)
             except (ValueError, TypeError):
                 raise BadFileFormat(f"{item.location}: {error}") from None
         if not isinstance(document, dict):

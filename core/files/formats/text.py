@@ -7,7 +7,6 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from phantomdb.core._ext.wire.field_reader import text_rows
-from phantomdb.core.errors.statements import CharacterNotInRepertoire
 from phantomdb.core.files.files import BLOCK_BYTES, FileFormat, Report, location_of, match_header, opened
 from phantomdb.core.files.formats.fields import column_of
 from phantomdb.core.files.values import Batch
@@ -35,13 +34,6 @@ class TextFile:
     def block(self, block: bytes) -> Iterator[Batch]:
         if self.line == 1:
             block = block.removeprefix(codecs.BOM_UTF8)
-        if self.file_format.encoding != "utf-8":
-            try:
-                block = block.decode(self.file_format.encoding).encode()
-            except UnicodeDecodeError:
-                raise CharacterNotInRepertoire(
-                    f"after line {self.line}: the file is not in {self.file_format.encoding}"
-                ) from None
         if self.line == 1 and self.file_format.has_header:
             end = block.find(b"\n")
             while _is_escaped(block, end):

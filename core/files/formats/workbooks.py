@@ -86,7 +86,7 @@ def text_of(cell: object) -> str | None:
     if isinstance(cell, bool):
         return str(cell).lower()
     if isinstance(cell, float):
-        return str(int(cell)) if cell.is_integer() and abs(cell) < 1e15 else f"{cell:.{DIGITS_MAX}g}"
+        return str(int(cell)) if cell.is_integer() and abs(cell) <= 1 << 53 else f"{cell:.{DIGITS_MAX}g}"
     if isinstance(cell, datetime.datetime) and cell.time() == datetime.time():
         return cell.date().isoformat()
     if isinstance(cell, datetime.datetime):

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.rows.arrow.writer import value_bytes
 from phantomdb.core._ext.wire import field_reader
 from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.files.exact_casts import may_change
 from phantomdb.core.files.formats.fields import column_of, reader_of
 from phantomdb.core.files.values import SAMPLE_ROWS, Batch, fits, has_own_input, plain_array, typed_by_arrow
 from phantomdb.core.query.vector.values import arrow_type
@@ -41,7 +42,7 @@ _CODES = (field_reader.NUMERIC, field_reader.JSONB, field_reader.ARRAY)
 _UUID = "^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$"
 
 
-def by_arrow(column: ColumnData, target: Type) -> pa.Array | None:
+def by_arrow(column: ColumnData, target: Type, *, may_round: bool) -> pa.Array | None:
     """A column of a batch for a stored column of this type; None: by_python() must convert it. Any thread may call
     it."""
     import pyarrow as pa
@@ -49,12 +50,12 @@ def by_arrow(column: ColumnData, target: Type) -> pa.Array | None:
     if isinstance(column, list) or has_own_input(target):
         return None
     try:
-        return _uuids(column) if target.kind is Kind.UUID else _of_type(plain_array(column), target)
+        return _uuids(column) if target.kind is Kind.UUID else _of_type(plain_array(column), target, may_round)
     except (pa.ArrowException, QueryError):
         return None
 
 
-def _of_type(column: pa.Array, target: Type) -> pa.Array | None:
+def _of_type(column: pa.Array, target: Type, may_round: bool) -> pa.Array | None:
     import pyarrow as pa
     import pyarrow.compute as pc
 
@@ -71,7 +72,7 @@ def _of_type(column: pa.Array, target: Type) -> pa.Array | None:
             else None
         )  # a cast that would round is refused
     if source != target:
-        return _parsed(column, target) if source == TEXT else None
+        return _parsed(column, target) if source == TEXT and (may_round or not may_change(source, target)) else None
     if target.kind in _RANGES:
         low, high = _RANGES[target.kind]
         edges = pc.min_max(column.view(pa.int32() if target.kind is Kind.DATE else pa.int64())).as_py()

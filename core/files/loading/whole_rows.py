@@ -128,7 +128,10 @@ def whole_rows(writer: TableWriter, columns: Sequence[Column], batches: Iterable
     def converted(batch: Batch) -> list[pa.Array | None]:
         if batch.is_stored:
             return list(batch.columns)
-        return [stored_columns.by_arrow(data, column.type) for data, column in zip(batch.columns, columns, strict=True)]
+        return [
+            stored_columns.by_arrow(data, column.type, may_round=batch.is_strict)
+            for data, column in zip(batch.columns, columns, strict=True)
+        ]
 
     def finished(batch: Batch, arrays: Future[list[pa.Array | None]] | None) -> WholeRows:
         return WholeRows(writer, columns, batch, converted(batch) if arrays is None else arrays.result())

@@ -1,7 +1,8 @@
 """Gives an imported table what its SQLite database declares: counting keys, defaults, constraints and indexes.
 
 Each is a statement of its own, run after the rows are loaded. SQLite has other functions and enforces less, so one may
-fail; the others still run, and a note says what is missing and why.
+fail. The others still run, so that the import can name all `losses` at once: the rules without which the application
+would store or find other rows than before, and get no error.
 """
 
 from __future__ import annotations
@@ -28,6 +29,25 @@ from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.values import BIGINT, TEXT, Type
 
 
+def certain_losses(path: str, table: str) -> list[str]:
+    """The rules of a table that have no counterpart here, which is known before any row is loaded."""
+    ((text,),) = rows_of(path, "SELECT sql FROM sqlite_master WHERE name = ? AND type = 'table'", table)
+    words = words_of(tokens_of(text or ""))
+    losses = [
+        f"{table}: {loss}"
+        for found, loss in (
+            (" COLLATE NOCASE ", "COLLATE NOCASE is not kept for comparisons: use lower() or ILIKE"),
+            (" COLLATE RTRIM ", "COLLATE RTRIM is not kept for comparisons: use rtrim()"),
+            (" ON CONFLICT ", "ON CONFLICT of its constraints is not kept: write it in INSERT"),
+        )
+        if found in words
+    ]
+    generated = rows_of(path, "SELECT name FROM pragma_table_xinfo(?) WHERE hidden > 1", table)
+    losses += [f"{table}.{name} keeps its values, but is not computed any more" for (name,) in generated]
+    triggers = "SELECT name FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE"
+    return losses + [f"the trigger {name} of {table} is not kept" for (name,) in rows_of(path, triggers, table)]
+
+
 class Keeper:
     """Carries the constraints and indexes of a SQLite table over. `table` of the database at `path` has been imported
     as `name`. `tables`: all that are being imported, in order; a foreign key is added once both its tables are there. A
@@ -38,6 +58,7 @@ class Keeper:
         self.path, self.table, self.name, self.tables = path, table, name, tables
         self.statements: list[str] = []
         self.notes: list[str] = []
+        self.losses: list[str] = []
         self.columns: dict[str, tuple[str, Type]] = {}  # our name and type, by SQLite's name in lower case
 
     def run(self, types: Mapping[str, Type], key: Sequence[str]) -> None:
@@ -46,6 +67,8 @@ class Keeper:
             theirs: (ours, types[ours]) for theirs, ours in self.names_of(self.table).items() if ours in types
         }
         definition = self.definition(self.table)
+        if not key and self.ask("SELECT 1 FROM pragma_table_info(?) WHERE pk", self.table):
+            self.losses.append(f"{self.table}: the primary key is not kept: a column of it has NULL, or is not read")
         self.keep_columns(definition, key)
         self.keep_checks(definition)
         self.keep_indexes()
@@ -79,9 +102,9 @@ class Keeper:
         self.statements.append(statement)
         return None
 
-    def keep(self, what: str, statement: str, *, has_rows_at_fault: bool = False) -> None:
-        """Runs a statement that adds a part of the schema, and notes a failure. `has_rows_at_fault`: rows may break
-        the constraint, as SQLite checks foreign keys only if asked to."""
+    def keep(self, what: str, statement: str, *, has_rows_at_fault: bool = False, is_rule: bool = True) -> None:
+        """Runs a statement that adds a part of the schema, and records a failure. `has_rows_at_fault`: rows may break
+        the constraint, as SQLite checks foreign keys only if asked to. `is_rule`: it is there for more than speed."""
         error = self.attempt(statement)
         if error is None:
             return
@@ -89,14 +112,14 @@ class Keeper:
         if has_rows_at_fault and self.attempt(f"{statement} NOT VALID") is None:
             self.notes.append(f"{what} holds for new rows only: {why}")
         else:
-            self.notes.append(f"{what} is not kept: {why}")
+            (self.losses if is_rule else self.notes).append(f"{what} is not kept: {why}")
 
     # ---------------------------------------------------------------- columns
 
     def keep_columns(self, definition: Tokens, key: Sequence[str]) -> None:
         counts = not self.ask("SELECT 1 FROM pragma_index_list(?) WHERE origin = 'pk'", self.table)  # by its rowid
-        for theirs, is_required, text, place, hidden in self.ask(
-            'SELECT name, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?)', self.table
+        for theirs, is_required, text, place in self.ask(
+            'SELECT name, "notnull", dflt_value, pk FROM pragma_table_xinfo(?)', self.table
         ):
             if theirs.lower() not in self.columns:
                 continue
@@ -111,8 +134,6 @@ class Keeper:
                 )
             elif text is not None:
                 self.keep(f"the default {text} of {where}", f"{alter} SET DEFAULT {default(text, type_)}")
-            if hidden:
-                self.notes.append(f"{where} has its values, but is not computed any more")
 
     def last_key(self, definition: Tokens) -> int:
         table = '"' + self.table.replace('"', '""') + '"'
@@ -176,7 +197,7 @@ class Keeper:
             where = f" WHERE {expression(partial[start + len(group_at(partial, start)) + 3 :], self.columns)}"
         create, rest = f"CREATE {'UNIQUE ' * is_unique}INDEX", f"ON {self.name} ({keys}){where}"
         if self.attempt(f"{create} {quote_ident(index.lower())} {rest}") is not None:  # the name may be taken
-            self.keep(f"the index {index}", f"{create} {rest}")
+            self.keep(f"the index {index}", f"{create} {rest}", is_rule=bool(is_unique))
 
     # ---------------------------------------------------------------- the rest
 
@@ -212,25 +233,14 @@ class Keeper:
             self.keep(f"{text} of {child}", f"ALTER TABLE {ours(child)} ADD {text}", has_rows_at_fault=True)
 
     def note_others(self, definition: Tokens, *, is_last: bool) -> None:
-        words = words_of(definition)
-        for found, note in (
-            (" COLLATE NOCASE ", "COLLATE NOCASE is not kept for comparisons: use lower() or ILIKE"),
-            (" ON CONFLICT ", "ON CONFLICT of its constraints is not kept: write it in INSERT"),
-            (" CREATE VIRTUAL ", "the rows of this virtual table are in an ordinary one"),
-        ):
-            if found in words:
-                self.notes.append(f"{self.table}: {note}")
+        if " CREATE VIRTUAL " in words_of(definition):
+            self.notes.append(f"{self.table}: the rows of this virtual table are in an ordinary one")
         if is_last and (folded := [table for table in self.tables if self.has_capitals(table)]):
             self.notes.append(
                 f"names are in lower case now, in {', '.join(folded)}; for a mapper that quotes them, use --data-only"
             )
-        triggers = self.ask(
-            "SELECT name FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE", self.table
-        )
-        views = self.ask("SELECT name FROM sqlite_master WHERE type = 'view'") if is_last else []
-        for what, names in ((f"triggers of {self.table}", triggers), ("views", views)):
-            if names:
-                self.notes.append(f"{what} are not kept: {', '.join(name for (name,) in names)}")
+        if is_last and (views := self.ask("SELECT name FROM sqlite_master WHERE type = 'view'")):
+            self.notes.append(f"views are not kept: {', '.join(name for (name,) in views)}")
 
     def has_capitals(self, table: str) -> bool:
         names = [table, *[name for (name,) in self.ask("SELECT name FROM pragma_table_info(?)", table)]]

@@ -167,6 +167,8 @@ def _values(column: Sequence[object], type_: Type | None) -> ColumnData:
     kind = None if type_ is None else type_.kind
     if kind is Kind.BYTES:
         return [value if value is None or value.__class__ is bytes else str(value).encode() for value in column]
+    if type_ is not None and kind is Kind.DECIMAL and type_.precision is not None:  # its cast knows a float's noise
+        return [value if value.__class__ is float else _value(value) for value in column]
     if kind is Kind.UUID:
         return [value.hex() if isinstance(value, bytes) and len(value) == 16 else _value(value) for value in column]
     if kind is Kind.BOOL or (type_ is not None and type_.is_json):  # as texts, which the casts read

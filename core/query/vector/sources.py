@@ -101,7 +101,7 @@ class TransactionSource:
     ) -> pa.Table | Stream | StoredTable:
         """The columns of the node in their order; see connections.TableProvider."""
         if isinstance(node, plan.FrameScan):
-            return _of_frame(node)
+            return _of_frame(node, scaled)
         if isinstance(node, plan.GivenRows):
             given = cast("RowSet", self._parameters[node.parameter])
             return given.table([item.stored for item in node.columns], scaled)
@@ -283,8 +283,9 @@ def _text_bytes(node: plan.Scan, statistics: PlannerStatistics) -> float:
     return sum(ASSUMED_BYTES if column is None else column.average_bytes for column in known)
 
 
-def _of_frame(node: plan.FrameScan) -> pa.Table | Stream:
+def _of_frame(node: plan.FrameScan, scaled: Sequence[int]) -> pa.Table | Stream:
     frame, positions = node.data, node.positions
-    if (schema := frame.schema(positions)) is not None:
-        return Stream(schema, max(1, frame.estimated_rows), partial(frame.batches, positions), ASSUMED_BYTES)
-    return scanned_table([item.column.type for item in node.columns], list(frame.rows(positions)))
+    if (schema := frame.schema(positions, scaled)) is not None:
+        batches = partial(frame.batches, positions, scaled, schema)
+        return Stream(schema, max(1, frame.estimated_rows), batches, ASSUMED_BYTES)
+    return scanned_table([item.column.type for item in node.columns], list(frame.rows(positions)), scaled)

@@ -15,7 +15,7 @@ from __future__ import annotations
 import io
 import os
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import nullcontext
+from contextlib import contextmanager, nullcontext
 from typing import IO, TYPE_CHECKING, Any
 
 from msgspec.structs import replace
@@ -32,13 +32,13 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UndefinedColumn,
 )
+from phantomdb.core.files.arguments import option_of_copy
+from phantomdb.core.files.decoding import advice, in_utf8, require_text
 from phantomdb.core.files.export import appearing, export, write
 from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, rereadable
 from phantomdb.core.files.formats.batches import batches_of
 from phantomdb.core.files.loading.load import load_batches
 from phantomdb.core.files.loading.replay import Rereading
-from phantomdb.core.indexes.stems import import_warnings
-from phantomdb.core.query.notices import warning
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
 from phantomdb.core.values.numbers import capped_int
@@ -108,7 +108,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
         sql.session.backend.require_own_node()
     file_format, (table, columns) = _stated(sql, node), _target(sql, node)
     if table is not None and "is_from" in node:
-        with rereadable(file, sql.session.engine.store.options.temporary_folder) as path:
+        with _readable(file, file_format, sql.session.engine.store.options.temporary_folder) as path:
             return _load(sql, statement, table, columns, path, file_format)
     if table is not None and table.is_flexible and file_format.kind == "jsonl" and not columns:
         from phantomdb.core.files.documents import export_documents
@@ -127,6 +127,25 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
             error.table, error.args = table.name, (f'table "{table.name}": {error}',)
         raise
     return Result(tag="COPY", row_count=count)
+
+
+@contextmanager
+def _readable(file: str | IO[bytes], file_format: FileFormat, folder: str | None) -> Iterator[str]:
+    """The path of the data, with a stated format of text in UTF-8."""
+    with rereadable(file, folder) as path:
+        if file_format.kind not in ("text", "csv", "jsonl"):
+            yield path
+        elif file_format.encoding != "utf-8" or file_format.kind == "jsonl":
+            with in_utf8(path, file_format.encoding, option_of_copy, folder) as converted:
+                yield converted
+        else:  # its reader checks the bytes, which spares a pass
+            require_text(path, option_of_copy)
+            try:
+                yield path
+            except CharacterNotInRepertoire as error:
+                if "invalid byte sequence" in str(error):
+                    error.args = (f"{error}: {advice(option_of_copy)}", *error.args[1:])
+                raise
 
 
 def stream_of(sql: BaseSqlSession, statement: Statement) -> tuple[bool, bool, int] | None:
@@ -312,7 +331,7 @@ def _load(
             names: Sequence[str] = wanted
             batches = binary_batches(path, names, _types(table, names), file_format.encoding)
         else:
-            names, batches = batches_of(path, file_format, wanted, bool(columns), warn=sql.session.warn)
+            names, batches = batches_of(path, file_format, wanted, bool(columns))
         batches = _filtered(sql, statement, table, names, batches)
         if isinstance(named, View) and named.partition is not None:
             from phantomdb.frontends.sql.partitions.rows import checked
@@ -327,8 +346,6 @@ def _load(
         count = load_batches(
             sql.session, table, names, Rereading(first, lambda: read()[1]), statement_triggers=named.id == table.id
         )
-    if count:
-        sql.notices += map(warning, import_warnings(table, names))
     return Result(tag="COPY", row_count=count)
 
 
@@ -364,7 +381,8 @@ def _format(nodes: list[pg.Node], is_read: bool, encoding: str) -> FileFormat:
     is_true(options.pop("freeze", "off"), "FREEZE")  # no effect: rows need no freezing here
     if kind is None:
         raise InvalidParameterValue(f'COPY format "{options["format"]}" not recognized', position=location_of(nodes))
-    if kind in ("jsonl", "parquet", "arrow", "binary") and (others := options.keys() - {"format"}):
+    common = {"format", "encoding"} if kind == "jsonl" and is_read else {"format"}
+    if kind in ("jsonl", "parquet", "arrow", "binary") and (others := options.keys() - common):
         raise InvalidParameterValue(f"COPY {min(others).upper()} goes with the formats text and csv")
     is_csv = kind == "csv"
     if not is_csv and options.keys() & {"quote", "escape"}:

@@ -37,6 +37,7 @@ class Upload(msgspec.Struct, forbid_unknown_fields=True):
     decimal: str | None = None
     dates: str | None = None
     sheet: str | None = None
+    skip_unsupported: bool | None = None
 
 
 class Imported(msgspec.Struct):
@@ -86,6 +87,7 @@ def _load(session: Session, call: Call[None], file: IO[bytes]) -> Imported:
         upload.decimal,
         upload.dates,
         upload.sheet,
+        upload.skip_unsupported,
     )
     job = Import(
         system.path_of(file),

@@ -71,8 +71,8 @@ def test_a_collection_is_loaded_and_exported_as_a_table(db: Any, tmp_path: Path)
 
 @pytest.mark.parametrize(
     "data",
-    [(DUMP % "UTF8").encode("utf-16"), (DUMP % "LATIN2").encode("latin2"), gzip.compress((DUMP % "UTF8").encode())],
-    ids=["utf-16", "latin2", "gzip"],
+    [(DUMP % "UTF8").encode("utf-8-sig"), (DUMP % "LATIN2").encode("latin2"), gzip.compress((DUMP % "UTF8").encode())],
+    ids=["mark", "latin2", "gzip"],
 )
 def test_an_included_dump_is_read_in_its_encoding(tmp_path: Path, data: bytes) -> None:
     (tmp_path / "dump").write_bytes(data)
@@ -82,7 +82,9 @@ def test_an_included_dump_is_read_in_its_encoding(tmp_path: Path, data: bytes) -
         assert db.sql("TABLE city").fetchall() == [("Łódź",)]
 
 
-@pytest.mark.parametrize(("encoding", "words"), [("utf-16", "größe"), ("cp1252", "not UTF-8")])
+@pytest.mark.parametrize(
+    ("encoding", "words"), [("utf-8-sig", "größe"), ("utf-16", "line 1"), ("cp1252", "--encoding NAME")]
+)
 def test_a_piped_script_is_decoded_or_refused(encoding: str, words: str) -> None:
     done = subprocess.run(
         [sys.executable, "-m", "phantomdb.cli", "shell", ":memory:"],

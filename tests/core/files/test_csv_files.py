@@ -35,18 +35,17 @@ def loaded(path: Path, form: FileFormat = FORM) -> list[tuple[str | None, ...]]:
     rows=st.lists(st.tuples(CELLS, CELLS, CELLS), min_size=1, max_size=12),
     end=st.sampled_from(["\n", "\r\n"]),
     size=st.integers(1, 60),
-    encoding=st.sampled_from(["utf-8", "cp1252"]),
 )
 def test_cells_load_at_any_block_size(
-    tmp_path_factory: pytest.TempPathFactory, rows: list[tuple[str, ...]], end: str, size: int, encoding: str
+    tmp_path_factory: pytest.TempPathFactory, rows: list[tuple[str, ...]], end: str, size: int
 ) -> None:
     text = io.StringIO(newline="")
     csv.writer(text, lineterminator=end, quoting=csv.QUOTE_ALL).writerows([("x", "y", "z"), *rows])
     path = tmp_path_factory.mktemp("csv") / "a.csv"
-    path.write_bytes(text.getvalue().encode(encoding))
+    path.write_bytes(text.getvalue().encode())
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(csv_files, "BLOCK_BYTES", size)
-        assert loaded(path, FileFormat("csv", ",", "", has_header=True, encoding=encoding)) == rows
+        assert loaded(path, FileFormat("csv", ",", "", has_header=True)) == rows
 
 
 @given(st.text(st.sampled_from('a",\r\n'), max_size=30))
@@ -106,7 +105,8 @@ def test_an_unclosed_quote_is_reported_in_bounded_memory(tmp_path: Path, monkeyp
 def test_quotes_inside_a_cell_are_characters(tmp_path: Path) -> None:
     path = tmp_path / "a.csv"
     path.write_text('a,b\n12" pipe,x"y"\n"4" x,"5"\n')
-    assert loaded(path) == [('12" pipe', 'x"y"'), ("4 x", "5")]
+    (batch,) = csv_files.batches(str(path), FORM, ["a", "b"])
+    assert [column.to_pylist() for column in batch.columns] == [['12" pipe', "4 x"], ['x"y"', "5"]]
 
 
 def test_a_cell_may_be_larger_than_a_block(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

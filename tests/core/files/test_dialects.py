@@ -66,9 +66,6 @@ def archive(data: bytes) -> bytes:
     ("name", "data"),
     [
         ("data.csv", TABLE.encode("utf-8-sig")),
-        ("data.csv", TABLE.encode("utf-16")),
-        ("data.csv", TABLE.encode("utf-16-le")),
-        ("data.csv", TABLE.encode("cp1252")),
         ("data.csv", TABLE.replace(",", ";").encode()),
         ("data.csv", TABLE.replace(",", "\t").encode()),
         ("data.csv", TABLE.replace(",", "|").encode()),
@@ -98,7 +95,7 @@ def test_each_form_of_a_file_gives_the_same_table(tmp_path: Path, name: str, dat
     assert (found.names, found.rows, found.types) == (
         ["id", "name", "score"],
         ROWS,
-        ["integer", "text", "double precision"],
+        ["integer", "text", "numeric"],
     )
 
 
@@ -124,7 +121,7 @@ def test_printed_tables_are_read(tmp_path: Path, text: str) -> None:
     assert (found.names, found.rows, found.types) == (
         ["id", "name", "score"],
         ROWS,
-        ["integer", "text", "double precision"],
+        ["integer", "text", "numeric"],
     )
     assert read(tmp_path, "a|b\n---|x\n", "data.txt").rows == [("---", "x")]
     assert read(tmp_path, "| a | b |\n|---|---|\n| x\\|y | &lt;i&gt; |\n", "data.md").rows == [("x|y", "<i>")]
@@ -133,7 +130,6 @@ def test_printed_tables_are_read(tmp_path: Path, text: str) -> None:
 @pytest.mark.slow
 def test_each_guess_about_a_file_is_reported_in_the_notes(tmp_path: Path) -> None:
     for data, words in (
-        (TABLE.encode("cp1252"), "Windows-1252 (--encoding NAME"),
         (f"A title\n{TABLE}", "line 2"),
         (f"{TABLE},,\n", "1 empty row passed over (--skip 0"),
         ("1,a\n2,b\n", "--header says otherwise"),
@@ -167,17 +163,16 @@ def test_each_guess_about_a_file_is_reported_in_the_notes(tmp_path: Path) -> Non
         ("05.03.2024 31.12.2024", "date", "2024-03-05"),
         ("05/03/2024 31/12/2024", "date", "2024-03-05"),
         ("3/5/2024 12/31/2024", "date", "2024-03-05"),
-        ("3/5/24 12/31/24", "date", "2024-03-05"),
         ("2024-3-5 2024-12-31", "date", "2024-03-05"),
         ("5-Mar-2024 31-Dec-2024", "date", "2024-03-05"),
         ("05/05/2024 07/07/2024", "date", "2024-05-05"),
         ("31.12.2024T9:05 1.1.2025T10:00", "timestamp without time zone", "2024-12-31 09:05:00"),
-        ("'1,234.50' 19.99", "double precision", "1234.50"),
+        ("'1,234.50' 19.99", "numeric", "1234.50"),
         ("'1,234' '12,345,678'", "integer", "1234"),
         ("\u22125 7", "integer", "-5"),
-        ("(1.5) 7-", "double precision", "-1.5"),
+        ("(1.5) 7-", "numeric", "-1.5"),
         ("\uff11\uff12 7", "integer", "12"),
-        ("1.0E5 1e+05", "double precision", "1.0E5"),
+        ("1.0E5 1e+05", "numeric", "1.0E5"),
         ("1E5 20E3", "text", "1E5"),
         ("007 123", "text", "007"),
         ("F F", "text", "F"),
@@ -335,7 +330,7 @@ def test_the_rows_inside_a_json_document_are_found(tmp_path: Path) -> None:
     assert read(tmp_path, "[1, 2]", "data.json").names == ["column1"]
     assert read(tmp_path, '[[1, "a"], [2, "b"]]', "data.json").rows == [(1, "a"), (2, "b")]
     found = read(tmp_path, '[{"x": Infinity}, {"x": -Infinity}, {"x": 1}]', "data.json")
-    assert found.types == ["double precision"] and found.rows == [("Infinity",), ("-Infinity",), (1,)]
+    assert found.types == ["numeric"] and found.rows == [("Infinity",), ("-Infinity",), (1,)]
 
 
 def test_texts_survive_export_to_a_workbook_and_import(tmp_path: Path) -> None:
@@ -366,14 +361,18 @@ def test_an_index_of_pandas_becomes_a_column(tmp_path: Path) -> None:
         assert db.sql("SELECT id, name FROM item").fetchall() == [(1, "a"), (2, "b")] * 2
 
 
-def test_formulas_without_results_are_reported(tmp_path: Path) -> None:
+def test_formulas_without_results_are_refused(tmp_path: Path) -> None:
     with xlsxwriter.Workbook(tmp_path / "x.xlsx") as book:
         sheet = book.add_worksheet()
         sheet.write_row(0, 0, ["took", "sum"])
         sheet.write_datetime(1, 0, datetime.timedelta(hours=26), book.add_format({"num_format": "[h]:mm:ss"}))
-        sheet.write_formula(1, 1, "=1+1", value="")
-    found = read(tmp_path, (tmp_path / "x.xlsx").read_bytes(), "y.xlsx")
-    assert found.rows == [("26:00:00", None)] and "sum: the results of formulas are not in the file" in found.notes
+        book.add_worksheet("sums").write_column(0, 0, ["n", 1])
+        book.get_worksheet_by_name("sums").write(0, 1, "sum")
+        book.get_worksheet_by_name("sums").write_formula(1, 1, "=1+1", value="")
+        sheet.write(1, 1, 2)
+    assert read(tmp_path, (tmp_path / "x.xlsx").read_bytes(), "y.xlsx").rows == [("26:00:00", "2")]
+    with pytest.raises(BadFileFormat, match="sum: the results of formulas are not in the file"):
+        read(tmp_path, (tmp_path / "x.xlsx").read_bytes(), "y.xlsx", sheet="sums")
 
 
 # ---------------------------------------------------------------- what is no table
@@ -414,12 +413,25 @@ def test_unsupported_and_damaged_files_are_refused_with_their_kind(tmp_path: Pat
         ("cp1253", "πόλη Αθήνα"),
         ("cp932", "名前 東京 大阪"),
         ("gb18030", "北京 上海"),
+        ("cp1250", "Plzeň Třebíč"),
+        ("cp1255", "חיפה ירושלים"),
+        ("utf-16", "größe 東京"),
+        ("utf-16-le", "plain words"),
+        ("utf-32", "größe"),
     ],
 )
-def test_encodings_are_guessed(tmp_path: Path, encoding: str, texts: str) -> None:
-    found = read(tmp_path, "".join(f"{text},x\n" for text in ["id", *texts.split()]).encode(encoding))
-    assert [row[0] for row in found.rows] == texts.split()
-    assert "the file is not UTF-8" in found.notes
+def test_an_encoding_is_named_and_never_guessed(tmp_path: Path, encoding: str, texts: str) -> None:
+    data = "".join(f"{text},x\n" for text in ["id", *texts.split()]).encode(encoding)
+    line = 1 if encoding.startswith("utf") else 2
+    for kind in (None, "csv"):
+        with pytest.raises((BadFileFormat, CharacterNotInRepertoire), match=f"^line {line}: .*--encoding NAME"):
+            read(tmp_path, data, kind=kind)
+    assert [row[0] for row in read(tmp_path, data, encoding=encoding).rows] == texts.split()
+
+
+def test_a_character_that_the_end_of_the_file_cuts_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(CharacterNotInRepertoire, match="^line 3"):
+        read(tmp_path, "name\nAda\nZoë".encode()[:-1])
 
 
 def test_damaged_text_names_the_line(tmp_path: Path) -> None:

@@ -55,7 +55,7 @@ def test_addresses_do_not_decide_the_decimal_mark_and_fill_no_column_of_numbers(
     [
         (["1,234,567", "12"], [1234567, 12], True),
         (["1.200.000.000"], [1200000000], True),
-        (["1,2", "5"], [1.2, 5], True),
+        (["1,2", "5"], [Decimal("1.2"), 5], True),
         (["1,234.50", "12"], [1234.5, 12], False),
         (["+5", "-3"], [5, -3], False),
         (["+1.25", "+3"], [1.25, 3], False),
@@ -122,16 +122,28 @@ def test_long_cells_in_the_first_rows_are_read(load: Any, mark: str, quote: str,
 
 @pytest.mark.parametrize("encoding", ["cp1252", "utf-16", "utf-8-sig"])
 def test_the_text_format_is_read_in_other_encodings(load: Any, encoding: str) -> None:
-    load("größe\tn\n1\t2\n".encode(encoding), kind="text", header=True)
+    load("größe\tn\n1\t2\n".encode(encoding), kind="text", header=True, encoding=encoding)
     assert load.db.sql("TABLE t").names == ("größe", "n")
 
 
 @pytest.mark.parametrize("kind", ["csv", "text", "jsonl"])
 def test_copy_names_the_encoding(load: Any, kind: str) -> None:
     load.db.sql("CREATE TABLE t (v text)")
-    for encoding, words in (("utf-16", "UTF-16"), ("cp1252", "UTF8")):
-        with pytest.raises(CharacterNotInRepertoire, match=words):
-            load.db.sql(f"COPY t FROM ? (FORMAT {kind})", [load.file('{"v": "größe"}\n'.encode(encoding))])
+    text = '{"v": "größe"}\n' if kind == "jsonl" else "größe\n"
+    for encoding in ("utf-16", "utf-16-le", "cp1252"):
+        with pytest.raises(CharacterNotInRepertoire, match="line 1: .*ENCODING 'NAME'"):
+            load.db.sql(f"COPY t FROM ? (FORMAT {kind})", [load.file(text.encode(encoding))])
+    with pytest.raises(CharacterNotInRepertoire, match="line 3: the file is not in CP1252"):
+        load.db.sql(f"COPY t FROM ? (FORMAT {kind}, ENCODING win1252)", [load.file(text.encode() * 2 + b"\x81")])
+    load.db.sql(f"COPY t FROM ? (FORMAT {kind}, ENCODING win1252)", [load.file(text.encode("cp1252"))])
+    assert load.db.sql("TABLE t").fetchall() == [("größe",)]
+
+
+@pytest.mark.parametrize("cell", ['5" disk', ' "a"', 'a"b"c'])
+def test_copy_refuses_a_quote_that_postgresql_reads_otherwise(load: Any, cell: str) -> None:
+    load.db.sql("CREATE TABLE t (n integer, v text)")
+    with pytest.raises(BadFileFormat, match="line 2: a quote stands inside a cell"):
+        load.db.sql("COPY t FROM ? (FORMAT csv)", [load.file(f"1,a\n2,{cell}\n")])
 
 
 def test_copy_obeys_escape_and_force_options(load: Any) -> None:
@@ -188,10 +200,6 @@ def test_a_sign_that_only_accountants_write_is_reported(load: Any, cells: list[s
     assert min(value for _, value in load(column(*cells))) < 0 and "is read as -" in load.notes
     load(column(*cells), decimal=".")  # into the table that is there now
     assert "is read as -" in load.notes
-
-
-def test_a_century_that_the_file_does_not_name_is_reported(load: Any) -> None:
-    assert load(column("13.11.12")) == [(0, datetime.date(2012, 11, 13))] and "2012-11-13" in load.notes
 
 
 @pytest.mark.parametrize(

@@ -131,7 +131,9 @@ def test_exports_collections_and_changes_follow_schema_and_search_path(served: S
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("options", [{"replace": True}, {"shema": "shop"}, {"skip": 1}, {"columns": "n"}])
+@pytest.mark.parametrize(
+    "options", [{"replace": True}, {"shema": "shop"}, {"skip": 1}, {"dates": "dmy"}, {"columns": "n"}]
+)
 def test_a_frame_refuses_what_it_would_ignore(db: Any, options: dict[str, Any]) -> None:
     with pytest.raises(InvalidArgument, match=min(options)):
         db.load("fresh", FRAME, create=True, **options)
@@ -142,6 +144,9 @@ def test_a_frame_refuses_what_it_would_ignore(db: Any, options: dict[str, Any]) 
     ("name", "options", "error"),
     [
         ("a.parquet", {"skip": 1}, InvalidArgument),
+        ("a.parquet", {"null": "NA"}, InvalidArgument),
+        ("a.jsonl", {"header": False}, InvalidArgument),
+        ("a.csv", {"sheet": "items"}, InvalidArgument),
         ("a.csv", {"delimiter": "||"}, InvalidParameterValue),
         ("a.csv", {"header": "infer"}, InvalidParameterValue),
         ("a.csv", {"null": ["NA"]}, InvalidParameterValue),
@@ -160,10 +165,7 @@ def test_one_call_with_the_options_of_csv_loads_every_kind_of_source(db: Any, tm
     pq.write_table(FRAME, tmp_path / "a.parquet")
     (tmp_path / "a.jsonl").write_text('{"n": 1}\n')
     for source in (FRAME, tmp_path / "a.parquet", tmp_path / "a.jsonl"):
-        assert db.load("sale", source, delimiter=";", encoding="latin-1") == 1
-        with pytest.warns(FileGuess, match="quote=.* does not apply to .*, and is ignored") as notes:
-            assert db.load("sale", source, quote="'") == 1
-        assert [note.filename for note in notes] == [__file__]
+        assert db.load("sale", source, delimiter=";", encoding="latin-1", quote="'") == 1
 
 
 @pytest.mark.slow

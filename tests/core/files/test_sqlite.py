@@ -45,7 +45,7 @@ def moved(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     with closing(sqlite3.connect(folder / "old.db")) as old:
         old.executescript(SCRIPT)
     with request.param(folder / "new") as db:
-        done = CliRunner().invoke(app, ["import", str(folder / "new"), str(folder / "old.db")])
+        done = CliRunner().invoke(app, ["import", str(folder / "new"), str(folder / "old.db"), "--skip-unsupported"])
         assert done.exit_code == 0, (done.output, done.exception)
         yield db, done.output
 
@@ -108,14 +108,40 @@ def test_import_reports_what_it_could_not_keep(moved: tuple[Any, str]) -> None:
     assert len(notes) <= 10, notes
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("last", "words"),
+    [
+        ("(v text CHECK (v GLOB 'a*'))", "GLOB"),
+        ("(v text DEFAULT (hex(randomblob(4))))", "the default"),
+        ("(v text); CREATE UNIQUE INDEX one ON last (typeof(v))", "the index one"),
+        ("(v text); CREATE TRIGGER guard BEFORE DELETE ON last BEGIN SELECT RAISE(ABORT, 'no'); END", "trigger guard"),
+        ("(v text COLLATE NOCASE)", "NOCASE"),
+        ("(v text UNIQUE ON CONFLICT REPLACE)", "ON CONFLICT"),
+        ("(v text, w AS (v || v))", "not computed"),
+        ("(v text PRIMARY KEY)", "the primary key"),
+    ],
+)
+def test_an_import_that_would_lose_a_rule_leaves_nothing(tmp_path: Path, last: str, words: str) -> None:
+    with closing(sqlite3.connect(tmp_path / "old.db")) as old:
+        old.executescript(f"CREATE TABLE first (a int); CREATE TABLE last {last}; INSERT INTO last (v) VALUES (NULL)")
+    command = ["import", str(tmp_path / "new"), str(tmp_path / "old.db")]
+    refusal = str(CliRunner().invoke(app, command).exception)
+    assert words in refusal and "--skip-unsupported" in refusal
+    done = CliRunner().invoke(app, [*command, "--skip-unsupported"])  # which would meet any table that was left
+    assert done.exit_code == 0 and words in done.output
+
+
 def test_one_table_is_imported_under_another_name(load: Any, tmp_path: Path) -> None:
     with closing(sqlite3.connect(tmp_path / "old.db")) as old:
         old.executescript(
             "CREATE TABLE node (id integer PRIMARY KEY, up REFERENCES node, n CHECK (typeof(n) <> ''));"
             "INSERT INTO node VALUES (1, 1, 0)"
         )
+    with pytest.raises(QueryError, match="typeof.*skip_unsupported=True"):
+        load((tmp_path / "old.db").read_bytes(), "copy.db")
     load.db.sql("BEGIN")
-    assert load((tmp_path / "old.db").read_bytes(), "copy.db") == [(1, 1, 0)]
+    assert load((tmp_path / "old.db").read_bytes(), "copy.db", skip_unsupported=True) == [(1, 1, 0)]
     load.db.sql("COMMIT")
     assert "typeof" in load.notes
     with pytest.raises(QueryError, match="foreign key"):
@@ -170,12 +196,12 @@ def test_data_only_fills_the_tables_of_the_migrations_or_none(opened: Any, tmp_p
 @pytest.mark.parametrize(
     ("type_", "given", "stored", "words"),
     [
-        ("int", "1.5", None, 't, row 2: column "v" is of type integer, and cannot hold 1.5'),
+        ("int", "1.5", None, "t, row 2: 1.5 would become 2"),
         ("int", "2.0", "2", ""),
-        ("numeric(5,2)", "1.555", "1.56", 't, row 2: in column "v", values are rounded or cut to fit numeric(5,2)'),
+        ("numeric(5,2)", "1.555", None, "t, row 2: 1.555 would become 1.56"),
         ("numeric(5,2)", "0.1 + 0.2", "0.30", ""),
-        ("date", "'2024-01-31 12:00'", "2024-01-31", "rounded or cut to fit date"),
-        ("timestamp", "'2024-01-31 12:00+02'", "2024-01-31 12:00:00", "rounded or cut"),
+        ("date", "'2024-01-31 12:00'", None, "would become 2024-01-31 in a column of type date"),
+        ("timestamp", "'2024-01-31 12:00+02'", None, "would become"),
         ("timestamp", "'2024-01-31 12:00'", "2024-01-31 12:00:00", ""),
         ("uuid", "x'000102030405060708090a0b0c0d0e0f'", "00010203-0405-0607-0809-0a0b0c0d0e0f", ""),
         ("timestamptz", "1706702400.5", "2024-01-31 12:00:00.5+00", "numbers are taken as seconds since 1970"),
@@ -183,7 +209,7 @@ def test_data_only_fills_the_tables_of_the_migrations_or_none(opened: Any, tmp_p
         ("timestamptz", "julianday('2024-01-31')", None, "may be a Julian day"),
     ],
 )
-def test_data_only_tells_each_value_that_it_changes(
+def test_data_only_refuses_each_value_that_it_would_change(
     tmp_path: Path, type_: str, given: str, stored: str | None, words: str
 ) -> None:
     with closing(sqlite3.connect(tmp_path / "old.db")) as old:

@@ -9,7 +9,7 @@ import pytest
 
 from tests.support.server.served import Client, served
 
-FILE = "Name;Preis\nBirne;1,5\nApfel;2\n".encode("utf-16")
+FILE = "Name;Preis\nBirne;1,5\nApfel;2\n".encode("utf-8-sig")
 
 
 @pytest.fixture(scope="module")
@@ -28,7 +28,7 @@ def load(client: Client, data: bytes, status: int = 200, kind: str = "applicatio
 def test_an_upload_is_previewed_and_makes_a_table(client: Client) -> None:
     trial = load(client, FILE, table="fruit", file="fruit.csv", dry_run=True)
     assert trial["shown"] == [["name", "preis"], ["Birne", "1.5"], ["Apfel", "2"]] and trial["rows"] == 0
-    assert trial["created"] == "CREATE TABLE fruit (name text, preis double precision)"
+    assert trial["created"] == "CREATE TABLE fruit (name text, preis numeric)"
     assert load(client, FILE, table="fruit", file="fruit.csv")["rows"] == 2
     assert client.rows("SELECT * FROM fruit ORDER BY preis") == [["Birne", 1.5], ["Apfel", 2.0]]
     assert load(client, FILE, 400, table="fruit")["error"]["code"] == "duplicate_table"

@@ -34,7 +34,7 @@ async function open(catalog, database, name) {
 // ---------------------------------------------------------------- a file
 
 // The options for reading a file that the server's notes suggest. A value in capitals stands for one to be typed.
-const OPTIONS = /\b(?:columns|dates|decimal|delimiter|header|null|sheet|skip|type)=[^\s:,)]+/g
+const OPTIONS = /\b(?:columns|dates|decimal|delimiter|header|null|sheet|skip|skip_unsupported|type)=[^\s:,)]+/g
 const OPEN = /=(NAMES?|MARK)$/
 const ENCODINGS = {"utf-8": "UTF-8", "utf-16": "UTF-16", cp1252: "Western (Windows-1252)",
     cp1250: "Central European (Windows-1250)", "iso8859-2": "Central European (ISO 8859-2)",
