@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from decimal import Decimal
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from phantomdb.core.indexes.keys import ByteRange, OrderedKeys, after
 
@@ -40,16 +40,21 @@ def class_range(keys: OrderedKeys, equal: Sequence[Value], low: Value, high: Val
 
 
 def _widened(bound: Value, direction: float) -> Value:
-    """A large float has the key of its shortest digits, which may lie beyond the integers next to it."""
-    is_large = isinstance(bound, int | float) and 2**53 < abs(bound) < 2**64
-    return math.nextafter(cast(float, bound), direction) if is_large else bound
+    """A float has the key of its shortest digits, so an integer or decimal may lie between that key and its value. The
+    next float is beyond both."""
+    if isinstance(bound, int) and abs(bound) <= 2**53:
+        return bound
+    if not isinstance(bound, int | float | Decimal) or (isinstance(bound, Decimal) and bound.is_nan()):
+        return bound
+    near = float(bound)
+    return bound if math.isnan(near) or Decimal(repr(near)) == bound == near else math.nextafter(near, direction)
 
 
 def denied_ranges(keys: OrderedKeys, equal: Sequence[Value], operator: str, bound: Value) -> list[ByteRange]:
     """The keys for which a comparison is false, as in {"$not": {"$lt": bound}}; the value may be missing."""
     is_below = operator in ("lt", "lte")
     start, stop = class_range(keys, equal, None if is_below else bound, bound if is_below else None)
-    edge = keys.prefix_of((*equal, bound))
+    edge = keys.prefix_of((*equal, _widened(bound, -math.inf if is_below else math.inf)))
     if is_below != keys.reversed[len(equal)]:  # the range ends at the bound, or just after it
         stop = edge
     else:

@@ -30,7 +30,7 @@ class RowConverter:
     def __init__(self, converters: Sequence[tuple[int, Converter]]) -> None:
         self._converters = converters
 
-    def __call__(self, row: Sequence[object], hidden: object = None) -> Row:
+    def row(self, row: Sequence[object], hidden: object = None) -> Row:
         """`hidden`: what stands in place of a value that the reader may not see."""
         values = list(row)
         for position, convert in self._converters:
@@ -38,9 +38,11 @@ class RowConverter:
                 values[position] = convert(value)
         return tuple(values)
 
+    __call__ = row
+
     def rows(self, rows: Sequence[Sequence[object]]) -> list[Row]:
         if len(rows) < _ROWS_BY_COLUMN:
-            return list(map(self, rows))
+            return [self.row(rows[0])] if len(rows) == 1 else list(map(self.row, rows))
         columns: list[Sequence[object]] = list(zip(*rows, strict=True))
         for position, convert in self._converters:
             columns[position] = [None if value is None else convert(value) for value in columns[position]]

@@ -33,6 +33,7 @@ from phantomdb.frontends.document.calls.distinct import one_of_each
 from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
 from phantomdb.frontends.document.calls.runner import CollectionRunner
 from phantomdb.frontends.document.collation import collated, locale_of
+from phantomdb.frontends.document.column_order import Types, below, ordered, with_keys
 from phantomdb.frontends.document.commands import search_indexes
 from phantomdb.frontends.document.cursor import (
     CommandCursor,
@@ -107,12 +108,14 @@ def _statement(method: Callable[Concatenate[Collection, P], T]) -> Callable[Conc
     return run
 
 
-def _distinct_values(documents: Iterable[Document], path: tuple[str, ...]) -> list[Any]:
+def _distinct_values(documents: Iterable[Document], path: tuple[str, ...], types: Types) -> list[Any]:
     by_key: dict[OrderKey, object] = {}
     counted = Holding("distinct").counted
     for document in documents:
         for value in path_values(document, path):
-            if value is not MISSING and not isinstance(value, Empty) and (key := order_key(value)) not in by_key:
+            if value is MISSING or isinstance(value, Empty):
+                continue
+            if (key := order_key(with_keys(value, types) if types else value)) not in by_key:
                 by_key[key] = counted(value)
     return [by_key[order] for order in sorted(by_key)]
 
@@ -263,7 +266,7 @@ class Collection:
         except CommandNotSupportedOnView:
             found = self.aggregate(find_as_pipeline(filter, (), 0, 0), session, hint=hint, collation=collation)
             with found, collated(locale_of_source(self._runner.session(session), self.name)):
-                return _distinct_values(found, path)
+                return _distinct_values(found, path, {})
         with reading as documents, collated(locale_for(collation, documents)):
             compiled = compile_filter(filter, allows_text=True)
             sources: Iterable[Document] | None = () if documents is None else None
@@ -271,7 +274,8 @@ class Collection:
                 sources = one_of_each(documents, key)
             if documents is not None and sources is None:
                 sources = (match.document for match in documents.find(compiled, hint=hint))
-            return _distinct_values(sources or (), path)
+            types = {} if documents is None else ordered(below(documents.table.operands.types, key))
+            return _distinct_values(sources or (), path, types)
 
     @_statement
     def aggregate(

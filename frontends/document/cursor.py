@@ -292,6 +292,9 @@ class Cursor:
             if locale := locale_for(self._collation, documents):
                 yield from each_collated(locale, lambda: self._collated(documents))
                 return
+            given = self._arguments["projection"]
+            if (typed := documents.table.operands.projection(given)) is not given:
+                projection = _compiled(typed)
             if projection is not None and documents.check is not None:
                 projection.variables[CHECK] = documents.check
             if (
@@ -314,7 +317,7 @@ class Cursor:
 
     def _collated(self, documents: Documents) -> Iterator[Document]:
         """The documents under the current collation, for which filter and projection are compiled anew."""
-        projection = _compiled(self._arguments["projection"])
+        projection = _compiled(documents.table.operands.projection(self._arguments["projection"]))
         if projection is not None and documents.check is not None:
             projection.variables[CHECK] = documents.check
         return self._found(documents, self._filter, projection)
@@ -335,8 +338,8 @@ class Cursor:
         ):
             return None
         pipeline: list[Document] = [
-            {"$match": self._arguments["filter"] or {}},
-            {"$sort": dict(self._sort)},
+            {"$match": documents.table.operands.filter(self._arguments["filter"] or {})},
+            {"$sort": dict(documents.table.operands.sort(self._sort))},
             {"$skip": self._skip},
             {"$limit": self._limit},
         ]

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from bson import ObjectId
@@ -21,6 +22,7 @@ from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core.errors.statements import InsufficientPrivilege, StatementTimeout
 from phantomdb.frontends.document.calls.limits import check_of, limited
 from phantomdb.frontends.document.collation import collated, each_collated
+from phantomdb.frontends.document.column_order import Types
 from phantomdb.frontends.document.commands.statistics_stage import statistics_stage
 from phantomdb.frontends.document.errors import (
     CommandNotSupported,
@@ -41,6 +43,7 @@ from phantomdb.frontends.document.planning.few import few_of
 from phantomdb.frontends.document.planning.plans import PipelinePlan
 from phantomdb.frontends.document.scores import unscored
 from phantomdb.frontends.document.stages.base import STATISTICS, check_stages, is_search
+from phantomdb.frontends.document.stages.column_types import in_column_types, types_after
 from phantomdb.frontends.document.stages.compiler import (
     Context,
     Pipeline,
@@ -186,7 +189,8 @@ class Aggregation:
         check_stages(pipeline)
         self._statistics = statistics_stage(pipeline[0][STATISTICS]) if pipeline and STATISTICS in pipeline[0] else None
         with collated(locale):
-            self._compile(reordered(pipeline if self._statistics is None else pipeline[1:]))
+            self._given = reordered(pipeline if self._statistics is None else pipeline[1:])
+            self._compile(self._given)
 
     def _compile(self, pipeline: Pipeline) -> None:
         self._pipeline, self._has_source = pipeline, bool(pipeline) and "$documents" in pipeline[0]
@@ -226,9 +230,27 @@ class Aggregation:
         self._rows = rows
         if (below := self._below_view(rows)) is not None:
             return below.run(rows, hint)
+        self._take_column_types()
         if self._locale:
             return each_collated(self._locale, lambda: self._documents_of(rows, hint))
         return self._documents_of(rows, hint)
+
+    def _take_column_types(self) -> None:
+        """Compiles the pipeline again if it compares columns of tables, which only the transaction can tell."""
+        own = {} if self._has_source or self._statistics is not None else self._types_of(self.name)
+        with collated(self._locale):
+            if (typed := in_column_types(self._given, own, self._types_of)) is not self._pipeline:
+                self._compile(typed)
+
+    def _types_of(self, name: str, depth: int = 0) -> Types:
+        """The types in the documents of a collection or view."""
+        assert self._rows is not None
+        if (view := find_view(self.session, self._rows.catalog, name)) is None:
+            return {} if (operands := self._operands(name)) is None else operands.types
+        if depth >= VIEW_DEPTH_MAX:
+            raise ViewDepthLimitExceeded
+        types_of = partial(self._types_of, depth=depth + 1)
+        return types_after(pipeline_of(view), types_of(view.source), types_of)
 
     def _below_view(self, rows: RowTransaction) -> Aggregation | None:
         """What gives the same documents, if this pipeline is over a view."""
@@ -343,6 +365,7 @@ class Aggregation:
         self._rows = rows
         if (below := self._below_view(rows)) is not None:
             return below.explain(rows, hint)
+        self._take_column_types()
         if (rights := self.session.identity.limited_rights(rows.catalog)) is not None:
             rights.require_statistics(
                 "explain",

@@ -9,8 +9,10 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from phantomdb.core._ext.rows.spilling.holding import size_of
+from phantomdb.core.values import Interval
 from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.document import values
+from phantomdb.frontends.document.column_order import TypedDirection, Types, with_keys
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, FailedToParse
 from phantomdb.frontends.document.expressions.base import fail
 from phantomdb.frontends.document.paths import get
@@ -79,6 +81,11 @@ def compile_sort_key(specification: SortSpecification) -> Callable[[Document], A
         keys = [_score_key(order) if is_meta(order) else compile_sort_key([(path, order)]) for path, order in pairs]
         return lambda document: [key(document) for key in keys]
     fields = sort_fields(pairs)
+    if any(isinstance(order, TypedDirection) for _, order in pairs):
+        keys = [
+            _typed_key(*field, getattr(order, "types", {})) for field, (_, order) in zip(fields, pairs, strict=True)
+        ]
+        return lambda document: [key(document) for key in keys]
     if len(fields) == 1:
         ((path, sign),) = fields
         if sign > 0:
@@ -87,6 +94,15 @@ def compile_sort_key(specification: SortSpecification) -> Callable[[Document], A
     return lambda document: [
         value_key(document, path, 1) if sign > 0 else Descending(value_key(document, path, -1)) for path, sign in fields
     ]
+
+
+def _typed_key(path: tuple[str, ...], sign: int, types: Types) -> Callable[[Document], Any]:
+    def key(document: Document) -> object:
+        found = [None if value is MISSING else value for value in path_values(document, path)]
+        keys = [_EMPTY_KEY if value is _EMPTY else order_key(with_keys(value, types)) for value in found]
+        return min(keys, default=_NULL_KEY) if sign > 0 else Descending(max(keys, default=_NULL_KEY))
+
+    return key
 
 
 def _score_key(order: Mapping[str, object]) -> Callable[[Document], float]:
@@ -133,7 +149,7 @@ def path_values(value: object, path: tuple[str, ...], is_in_array: bool = False)
     """All values that a path leads to, through arrays by element or by position. MISSING: an object lacks the field. An
     array at the end gives its elements, or a mark if it has none."""
     if not path:
-        if isinstance(value, list | tuple) and not is_in_array:
+        if isinstance(value, list | tuple) and not (is_in_array or isinstance(value, Interval)):
             yield from value if value else (_EMPTY,)
         else:
             yield value

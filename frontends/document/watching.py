@@ -27,7 +27,9 @@ from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
 from phantomdb.core.values.outputs import stored_rows
 from phantomdb.frontends.document import values
+from phantomdb.frontends.document.column_order import within
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, InvalidResumeToken
+from phantomdb.frontends.document.stages.column_types import in_column_types
 from phantomdb.frontends.document.stages.compiler import Context, Pipeline, compile_pipeline
 from phantomdb.frontends.document.storage.tables import ID, document_table
 from phantomdb.frontends.document.values import Document
@@ -42,6 +44,7 @@ _STAGES = ("$addFields", "$match", "$project", "$replaceRoot", "$replaceWith", "
 _WHEN_THERE = ("updateLookup", "whenAvailable", "required")
 _LOGICAL = (1 << LOGICAL_BITS) - 1
 _WHOLE = 0xFFFFFFFF  # the position after all changes of a commit
+_WITH_COLUMNS = ("documentKey", "fullDocument", "fullDocumentBeforeChange", "updateDescription.updatedFields")
 AWAIT_S = 1.0  # try_next() without max_await_time_ms
 
 
@@ -73,7 +76,8 @@ class ChangeStream:
         self._engine, self._database, self._name = session.engine, session.name, name
         self._is_everywhere = is_everywhere
         self._databases: dict[int, str] = {}  # by the ids of their schemas
-        self._run = compile_pipeline(pipeline or [], Context())
+        self._pipeline, self._run = pipeline or [], compile_pipeline(pipeline or [], Context())
+        self._typed_for: Table | None = None  # `_run` compares in the types of its columns
         self._gives_new, self._gives_old = full_document in _WHEN_THERE, full_document_before_change in _WHEN_THERE
         self._await_s = AWAIT_S if max_await_time_ms is None else max_await_time_ms / 1000
         self._events: deque[tuple[Document, Mapping[str, Any]]] = deque()
@@ -147,6 +151,7 @@ class ChangeStream:
         for position, change in enumerate(batch.changes, 1):
             where = self._where(batch.timestamp, change.table)
             if position > seen and where is not None:
+                self._take_column_types(change.table)
                 if position < count:
                     self._add(batch.timestamp, position, where, self._events_of(change), sums[position])
                 else:
@@ -165,6 +170,13 @@ class ChangeStream:
             )
         if not batch.changes and self._table is not None:
             self._look_for_rename(self._table, batch.timestamp)
+
+    def _take_column_types(self, table: Table) -> None:
+        if self._pipeline and table is not self._typed_for:
+            columns = document_table(self._engine, table).operands.types
+            types = {path: type_ for field in _WITH_COLUMNS for path, type_ in within(field, columns).items()}
+            self._run = compile_pipeline(in_column_types(self._pipeline, types, lambda _name: {}), Context())
+            self._typed_for = table
 
     def _look_for_rename(self, number: int, timestamp: int) -> None:
         """Goes by the definitions of that time, since changes from before a later renaming may be yet to come."""

@@ -223,7 +223,7 @@ class _TypeCompiler(PGTypeCompiler):
     """Names types as they are reflected, so that Alembic sees no change."""
 
     def visit_VARCHAR(self, type_: types.String, **options: object) -> str:  # noqa: N802
-        visit = self.visit_TEXT if type_.length is None else super().visit_VARCHAR
+        visit: Any = self.visit_TEXT if type_.length is None else super().visit_VARCHAR
         return str(visit(type_, **options))
 
     def visit_INTERVAL(self, type_: INTERVAL, **options: object) -> str:  # noqa: N802

@@ -25,7 +25,7 @@ class EnumCompiler(PGDDLCompiler):
         type_: Any = create.element
         if not isinstance(type_, GenericEnum):
             return statement
-        name = "'{}'".format(self.preparer.format_type(type_).replace("'", "''"))
+        name = "'{}'".format(self.type_compiler.process(type_).replace("'", "''"))
         labels = ", ".join(self.sql_compiler.process(literal(label), literal_binds=True) for label in type_.enums)
         present = f"SELECT array_agg(enumlabel::text) FROM pg_catalog.pg_enum WHERE enumtypid = to_regtype({name})"
         body = f"BEGIN IF (({present}) @> ARRAY[{labels}]::text[]) IS NOT TRUE THEN {statement}; END IF; END"

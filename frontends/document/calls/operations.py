@@ -14,10 +14,12 @@ from phantomdb.frontends.document.collation import collated, locale_of
 from phantomdb.frontends.document.cursor import SortArgument, sort_pairs
 from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
 from phantomdb.frontends.document.indexes.access import Sort
+from phantomdb.frontends.document.projections import Projection as CompiledProjection
 from phantomdb.frontends.document.projections import compile_projection
 from phantomdb.frontends.document.scores import TEXT_SCORE, scored
 from phantomdb.frontends.document.storage.documents import Documents, Match
 from phantomdb.frontends.document.storage.tables import ID
+from phantomdb.frontends.document.updates.column_types import typed_array_filters, typed_update
 from phantomdb.frontends.document.updates.compiler import Update as CompiledUpdate
 from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document
@@ -82,6 +84,8 @@ class _OfMatches:
     sort: Sort
     hint: Hint
     is_many: bool
+    projection: CompiledProjection | None
+    _projection: Projection  # as given
 
     def _compile(self) -> None:
         raise NotImplementedError
@@ -108,6 +112,13 @@ class _OfMatches:
         """Runs the operation. With `among`, only the documents with these row keys are looked at."""
         with collated(self.locale_for(documents)):
             return self._run(documents, among)
+
+    def _projection_for(self, documents: Documents) -> CompiledProjection:
+        """The projection with its comparisons in the types of the table's columns."""
+        typed = documents.table.operands.projection(self._projection)
+        projection = self.projection if typed is self._projection else compile_projection(typed)
+        assert projection is not None
+        return projection
 
     def _matches(self, documents: Documents, among: Sequence[bytes] | None) -> Iterator[Match]:
         if among is not None:
@@ -165,11 +176,11 @@ class Update(_OfMatches):
     def _run(self, documents: Documents, among: Sequence[bytes] | None) -> Outcome:
         outcome = Outcome()
         documents.aim("update", self.source[1])
-        matches = self._matches(documents, among)
+        update, matches = self._update_for(documents), self._matches(documents, among)
         if self.is_many and documents.table.table.shard_prefix is not None:
             matches = _each_once(matches, documents.table.layout)
         for match in matches:
-            changed = self.update.apply(match.document, match.position)
+            changed = update.apply(match.document, match.position)
             if self.update.gives_all:
                 changed = documents.table.with_key_of(match.document, changed)
             is_modified = documents.replace(match, changed, validates=self.validates)
@@ -184,6 +195,18 @@ class Update(_OfMatches):
             self._give(outcome, documents, document, None)
         return outcome
 
+    def _update_for(self, documents: Documents) -> CompiledUpdate:
+        """The update with its comparisons in the types of the table's columns."""
+        operands, source = documents.table.operands, self.source[1]
+        if not operands.types or self.update.is_replacement():
+            return self.update
+        typed, array_filters = (
+            typed_update(source, operands),
+            typed_array_filters(source, self._array_filters, operands),
+        )
+        is_same = typed is source and array_filters is self._array_filters
+        return self.update if is_same else compile_update(typed, array_filters, self._let)
+
     def _give(self, outcome: Outcome, documents: Documents, written: Document | None, match: Match | None) -> None:
         if self.gives_new is None:
             return
@@ -191,7 +214,7 @@ class Update(_OfMatches):
         outcome.document = document = documents.as_stored(written) if self.gives_new and written is not None else old
         if document is not None and self.projection is not None:
             document = scored(document, TEXT_SCORE, 0.0 if match is None else match.score)
-            outcome.document = self.projection.apply(document, -1 if match is None else match.position)
+            outcome.document = self._projection_for(documents).apply(document, -1 if match is None else match.position)
 
     def shown(self) -> Document:
         return {"q": self.source[0], "u": self.source[1], "multi": self.is_many, "upsert": self.creates}
@@ -233,7 +256,9 @@ class Delete(_OfMatches):
             if not self.is_many:
                 document = match.document
                 outcome.document = (
-                    document if self.projection is None else self.projection.apply(match.scored, match.position)
+                    document
+                    if self.projection is None
+                    else self._projection_for(documents).apply(match.scored, match.position)
                 )
                 break
         return outcome

@@ -15,6 +15,7 @@ from typing import Any
 from phantomdb.core.support.clock import utc_now
 from phantomdb.core.support.long_calls import enforcing
 from phantomdb.core.support.watchdog import allow_interrupts
+from phantomdb.frontends.document.column_order import SortKeys, with_keys
 from phantomdb.frontends.document.errors import CommandNotSupported, InvalidPipelineOperator
 from phantomdb.frontends.document.expressions import (
     accumulators,
@@ -102,6 +103,9 @@ class Compiler:
                 return self.variable(expression[2:])
             if expression.startswith("$"):
                 return field_path(expression[1:])
+        elif isinstance(expression, SortKeys):
+            part, types_, is_strict = self(expression.expression), expression.types, expression.is_strict
+            return lambda document, variables: with_keys(part(document, variables), types_, is_strict=is_strict)
         elif isinstance(expression, Mapping):
             return self.object(expression)
         elif isinstance(expression, list | tuple):

@@ -23,6 +23,15 @@ from phantomdb.core import context
 from phantomdb.core._ext.rows.documents.matcher import Matcher
 from phantomdb.core.support.long_calls import check_call
 from phantomdb.frontends.document import collation, values
+from phantomdb.frontends.document.column_order import (
+    TypedText,
+    Types,
+    key_of_shown,
+    refusal,
+    types_in,
+    with_keys,
+    within,
+)
 from phantomdb.frontends.document.datetimes import has_microseconds, in_utc
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text, of_some_depth
 from phantomdb.frontends.document.expressions.base import CHECK, Variables, is_true
@@ -316,6 +325,11 @@ class _Reader:
     def compare(self, how: str, path: Path, value: object) -> Tree:
         if is_regex(value) and how != "eq":
             raise BadValue(f"Can't have RegEx as arg to predicate over field '{'.'.join(path)}' (${how}).")
+        if isinstance(value, TypedText) and value.is_shown_as_text:
+            key, test, wanted = key_of_shown(value.type), _COMPARISONS[how], value.key
+            return self._of_text(path, lambda text: test(key(text), wanted))
+        if types := types_in(value):
+            return self._with_inner_keys(how, path, value, types)
         if self.collator is None or not has_text(value):
             return (how, path, _operand(value))
         if value.__class__ is not str:
@@ -337,6 +351,15 @@ class _Reader:
         keyed = Filter((how, path, values.encode(collator.with_keys(values.stored(value)))))
         return ("whole", lambda document: keyed.matches(collator.with_keys(document)))
 
+    def _with_inner_keys(self, how: str, path: Path, value: object, types: Types) -> Tree:
+        """The same for an interval, and for an array or object with values that have an order of their own."""
+        if self._is_in_element:
+            raise refusal("$elemMatch", types)
+        self.calls_python = True
+        keyed = Filter((how, path, values.encode(with_keys(value, types))))
+        in_document = within(".".join([step for step in path if not step.isdigit()]), types)
+        return ("whole", lambda document: keyed.matches(with_keys(document, in_document)))
+
     def not_equal(self, path: Path, value: object, _depth: int) -> Tree:
         if is_regex(value):
             raise BadValue("Can't have regex as arg to $ne.")
@@ -345,12 +368,16 @@ class _Reader:
     def in_(self, path: Path, value: object, _depth: int, name: str = "$in") -> Tree:
         if not isinstance(value, list | tuple):
             raise BadValue(f"{name} needs an array")
-        plain, others, keys = [], [], set()
+        plain, others, keys, typed = [], [], set(), []
         for item in value:
             if has_operators(item):
                 raise BadValue(f"cannot nest $ under {name}")
             if is_regex(item):
                 others.append(self.pattern(path, item))
+            elif isinstance(item, TypedText) and item.is_shown_as_text:
+                typed.append(item)
+            elif types_in(item):
+                others.append(self.compare("eq", path, item))
             elif self.collator is None or not has_text(item):
                 plain.append(item)
             elif item.__class__ is str:
@@ -360,6 +387,9 @@ class _Reader:
         if self.collator is not None and keys:
             key = self.collator.key
             others.append(self._of_text(path, lambda text: key(text) in keys))
+        if typed:
+            key_of, wanted = key_of_shown(typed[0].type), {item.key for item in typed}
+            others.append(self._of_text(path, lambda text: key_of(text) in wanted))
         tree: Tree = _among(path, map(_operand, plain))
         return ("or", tree, *others) if others else tree
 

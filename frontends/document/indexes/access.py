@@ -405,6 +405,11 @@ def _access_path(
         if len(more) > MOST_PROBED or any(_has_keys(core, within) for within in more):
             ranges = sorted([*ranges, *more])
             access_path.is_sorted = access_path.is_reverse = False
+    if access_path.is_sorted and ranges and not denied:
+        has_any_class = low is None and high is None and len(equal) < len(keys.types)
+        unordered = table.unordered_ranges(keys, equal) if has_any_class else ()
+        if len(ranges) > count or any(_has_keys(core, within) for within in unordered):
+            access_path.is_sorted = access_path.is_reverse = False
     if ranges is None or count > MAX_RANGES:  # a value does not fit the column
         access_path = AccessPath()
         ranges = [layout.range()]

@@ -23,6 +23,7 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, array
+from phantomdb.frontends.document.column_order import TypedDirection
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.planning.expressions import Expressions, quotient
 from phantomdb.frontends.document.planning.values import (
@@ -351,6 +352,8 @@ class Stages:
     def sort(self, rows: StageRows, argument: Any) -> StageRows:
         order: list[plan.SortKey] = []
         for path, sign in argument.items():
+            if isinstance(sign, TypedDirection):  # the plan has the texts
+                raise NotPlanned
             order += self.semantics.sort_keys(find(rows.document, path.split(".")), direction(sign) < 0)
         return replace(rows, order=tuple(order))
 

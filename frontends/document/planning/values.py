@@ -241,7 +241,7 @@ class ValueSemantics:
         match column.type.kind:
             case Kind.INT:
                 return plan.Cast(BIGINT, column)
-            case Kind.TEXT if not (column.type.is_padded or column.type.is_json):
+            case Kind.TEXT if column.type.is_canonical and not column.type.is_padded:
                 return plan.Cast(TEXT, column)
             case Kind.DATE:
                 return self.call("moment in utc", plan.Cast(TIMESTAMP, column))

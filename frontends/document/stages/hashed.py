@@ -11,9 +11,10 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from phantomdb.core._ext.rows.spilling.spool import Spool
 from phantomdb.frontends.document import values
+from phantomdb.frontends.document.column_order import Types, order_key_in
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import is_regex
-from phantomdb.frontends.document.values import Document, OrderKey, order_key
+from phantomdb.frontends.document.values import Document, OrderKey
 
 MOST_DOCUMENTS = 100_000
 
@@ -22,7 +23,9 @@ class DocumentsByField:
     """A hash table of documents by the value at a path. It may be used only if `is_whole` says that it has all
     documents."""
 
-    def __init__(self, documents: Iterable[Document], path: str) -> None:
+    def __init__(self, documents: Iterable[Document], path: str, types: Types) -> None:
+        """`types`: of the value at the path, if different texts may be equal in it."""
+        self._key = order_key_in(types)
         self._steps = tuple(path.split("."))
         self._documents: Spool[bytes] = Spool("hash join")
         self._by_key: dict[OrderKey, list[int]] = {}
@@ -36,7 +39,7 @@ class DocumentsByField:
             leaves = list(_leaves(document, self._steps))
             if len(leaves) != 1 or isinstance(leaves[0], list | dict):
                 self._ambiguous.add(number)
-            for key in {order_key(value) for value in leaves}:
+            for key in set(map(self._key, leaves)):
                 self._by_key.setdefault(key, []).append(number)
 
     @staticmethod
@@ -47,7 +50,7 @@ class DocumentsByField:
 
     def find(self, wanted: list[object], filter_: Mapping[str, object]) -> Iterator[Document]:
         """The documents that have one of the values, in their original order."""
-        numbers = sorted({number for value in wanted for number in self._by_key.get(order_key(value), ())})
+        numbers = sorted({number for value in wanted for number in self._by_key.get(self._key(value), ())})
         test = None if self._ambiguous.isdisjoint(numbers) else compile_filter(filter_).matches
         for number in numbers:
             document = values.decode(self._documents[number])

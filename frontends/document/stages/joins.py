@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from phantomdb.frontends.document import values
+from phantomdb.frontends.document.column_order import below, equated
 from phantomdb.frontends.document.errors import FailedToParse
 from phantomdb.frontends.document.expressions.base import fail
 from phantomdb.frontends.document.expressions.compiler import compile_evaluate
@@ -113,8 +114,9 @@ def lookup_stage(argument: object, context: Context) -> Stage:
         )
         for index, document in enumerate(documents):
             if index == worth and find is not None:
-                hashed = DocumentsByField(find(str(name), {}), str(foreign))
                 operands = None if context.operands is None else context.operands(str(name))
+                types = {} if operands is None else equated(below(operands.types, str(foreign)))
+                hashed = DocumentsByField(find(str(name), {}), str(foreign), types)
             scope = context.scope(document)
             inner.variables.update(context.variables)
             inner.variables.update({key: part(document, scope) for key, part in let.items()})

@@ -124,7 +124,7 @@ class Documents:
         if not sort or access.is_sorted:
             self.first_batch = min(limit or FIRST_BATCH, FIRST_BATCH)
             return self.read(access, filter_)
-        key = compile_sort_key(sort)
+        key = compile_sort_key(self.table.operands.sort(sort))
         wanted = [path.partition(".")[0] for path, _ in sort]
         return self.sorted(self.read(access, filter_, wanted), lambda match: key(match.document), limit)
 
@@ -228,7 +228,7 @@ class Documents:
         matches = self._by_text(filter_, self.few_keys(filter_))
         if not sort:
             return matches
-        key = compile_sort_key(sort)
+        key = compile_sort_key(self.table.operands.sort(sort))
         if not _is_by_score(sort):
             return self.sorted(matches, lambda match: key(match.scored), limit)
         ties = (group for _, group in itertools.groupby(matches, lambda match: match.score))

@@ -13,11 +13,13 @@ from __future__ import annotations
 import copy
 import datetime
 import itertools
+import math
 import re
 from collections.abc import Hashable, Iterator, Mapping, Sequence
+from decimal import Decimal
 from typing import Any, NamedTuple, cast
 
-from bson import ObjectId, Regex
+from bson import MinKey, ObjectId, Regex
 from bson.json_util import loads
 from msgspec.structs import replace
 
@@ -44,6 +46,7 @@ from phantomdb.core.values.json_text import store_in_order as json_of_document
 from phantomdb.core.values.outputs import document_rows
 from phantomdb.frontends.document import datetimes, values
 from phantomdb.frontends.document.collation import collated
+from phantomdb.frontends.document.column_order import TypedText, has_own_order
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
 from phantomdb.frontends.document.filters.columns import ColumnOperands
 from phantomdb.frontends.document.filters.compiler import Filter, Tree, compile_filter
@@ -55,6 +58,7 @@ from phantomdb.frontends.document.indexes.partial import has_all
 from phantomdb.frontends.document.values import MISSING, Document
 
 CACHED_SHAPES = 200  # of filters, with the access paths that access.py has chosen for them
+DECIMAL_DIGITS = 34  # of a Decimal128
 ID = FLEXIBLE_KEY
 
 
@@ -90,14 +94,16 @@ class DocumentTable:
         self.shapes: Bounded[Hashable, Any] = Bounded(CACHED_SHAPES)
         self.locale = default_locale(self.table)
         self.operands = ColumnOperands({})
+        self._unordered: dict[bytes, list[ByteRange]] = {}  # of whole indexes, by their prefixes
 
     def converted(self, filter_: Filter) -> Filter:
         """The filter with its values in the types of the columns."""
         source = filter_.source
-        if source is None or not self.operands.types or (typed := self.operands.filter(source)) is source:
+        if source is None or not self.operands.types:
             return filter_
         with collated(filter_.locale):
-            return compile_filter(typed, filter_.variables, allows_text=True)
+            typed = self.operands.filter(source)
+            return filter_ if typed is source else compile_filter(typed, filter_.variables, allows_text=True)
 
     # ---- indexes, for access.py
 
@@ -175,6 +181,10 @@ class DocumentTable:
             for chosen, kind in itertools.product(self._combinations(keys, equal), datetimes.KINDS[1:]):
                 found.add(class_range(keys, chosen, _lower(low, kind), _upper(high, kind)))
         return sorted(found)
+
+    def unordered_ranges(self, keys: OrderedKeys, equal: Sequence[Sequence[object]]) -> list[ByteRange]:
+        """The ranges of keys whose next value has another place in an index than in a sort."""
+        return []
 
     def _combinations(self, keys: OrderedKeys, equal: Sequence[Sequence[object]]) -> Iterator[tuple[Value, ...]]:
         """Each choice of one value for each of the first parts of a key, as keys hold them."""
@@ -275,6 +285,23 @@ class CollectionTable(DocumentTable):
         if index is None or index.is_primary:
             return path == ID  # in a shard prefix, missing fields come last
         return all(part.nulls_first != part.is_descending for part in index.columns)
+
+    def unordered_ranges(self, keys: OrderedKeys, equal: Sequence[Sequence[object]]) -> list[ByteRange]:
+        """An index has NaN after all numbers, MinKey after null, and the members of an object by name."""
+        if not equal and (known := self._unordered.get(keys.prefix)) is not None:
+            return known
+        ranges = [
+            part
+            for chosen in self._combinations(keys, equal)
+            for part in (
+                keys.range((*chosen, math.nan)),
+                keys.range((*chosen, cast("Value", MinKey()))),
+                class_range(keys, chosen, {}, None),
+            )
+        ]
+        if not equal:
+            self._unordered[keys.prefix] = ranges
+        return ranges
 
     def _null_at(self, keys: OrderedKeys, position: int) -> Value:
         """What stands for null in a part of a key. As the _id of a row key or of the primary index, it is a value."""
@@ -445,8 +472,8 @@ class SqlTable(DocumentTable):
         ]
 
     def is_ordered(self, index: Index | None, path: str) -> bool:
-        if any(self.table.columns[at].type.has_key for at, name in enumerate(self.names) if name == path):
-            return False  # documents order the texts of such values
+        if (column := self.table.column(path)) is not None and column.type.has_key and not has_own_order(column.type):
+            return False  # documents have their own order for arrays and objects
         if index is None:
             column = self.table.column(path)
             return column is None or column.id in self.table.primary_key or not column.is_nullable
@@ -457,8 +484,8 @@ class SqlTable(DocumentTable):
 
     def ranges(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: Any, high: Any) -> list[ByteRange] | None:
         last = keys.types[min(len(equal), len(keys.types) - 1)]
-        if last.has_key and (low is not None or high is not None):  # documents compare the texts of such values
-            return None
+        if last.has_key and not all(bound is None or isinstance(bound, TypedText) for bound in (low, high)):
+            return None  # such as the prefix of a pattern, which bounds the texts and not the keys
         exact = list(self._combinations(keys, equal))
         is_time = isinstance(high, datetime.date) and last.kind in datetimes.KINDS
         low, high = _exactly(low, last), _upper(high, last.kind) if is_time else _exactly(high, last)
@@ -496,10 +523,16 @@ def _dated_all(value: object) -> object:
 
 
 def _equal_numbers(value: object) -> tuple[object, ...]:
-    """The value, and a large whole number as both int and float: the float has the key of its shortest digits."""
-    if isinstance(value, int | float) and 2**53 < abs(value) < 2**63 and float(value) == value:
-        return int(value), float(value)
-    return (value,)
+    """The value, and its equal in the other class of numbers if that has another key: a float has the key of its
+    shortest digits."""
+    if not values.is_number(value) or (isinstance(value, int) and abs(value) <= 2**53):
+        return (value,)
+    number = values.number_of(value)
+    if (isinstance(number, Decimal) and not number.is_finite()) or (near := float(number)) != number:
+        return (value,)
+    exact = Decimal(near)
+    is_alone = exact == Decimal(repr(near)) or len(exact.as_tuple().digits) > DECIMAL_DIGITS
+    return (value,) if is_alone else (exact, near)
 
 
 def _native(value: object) -> Value:

@@ -6,7 +6,7 @@ removed.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from bson import Timestamp
@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from phantomdb.core.support.clock import utc_now
 from phantomdb.frontends.document import values
+from phantomdb.frontends.document.column_order import order_key_in, types_in, unmarked
 from phantomdb.frontends.document.errors import BadValue, FailedToParse, TypeMismatch
 from phantomdb.frontends.document.expressions.numbers import combine
 from phantomdb.frontends.document.filters.compiler import compile_filter
@@ -79,13 +80,13 @@ def mul(path: str, value: Any) -> Operation:
 
 
 def _extreme(value: object, sign: int) -> Operation:
-    new = stored(value)
-    key = order_key(new)
+    new, key_of = stored(unmarked(value)), order_key_in(types_in(value))
+    key = key_of(new)
 
     def change(old: object) -> object:
         if old is MISSING:
             return new
-        other = order_key(old)
+        other = key_of(old)
         return new if (key < other if sign < 0 else key > other) else old
 
     return Operation(change)
@@ -250,15 +251,19 @@ def pull(_path: str, value: Any) -> Operation:
     if is_regex(value):
         pattern = compile_filter({"item": value})
         return _removing("$pull", lambda item: pattern.matches({"item": item}))
-    key = order_key(stored(value))
-    return _removing("$pull", lambda item: order_key(item) == key)
+    return _removing_equal("$pull", [value])
 
 
 def pull_all(_path: str, value: object) -> Operation:
     if not isinstance(value, list | tuple):
         raise BadValue(f"$pullAll requires an array argument but was given a {values.type_name(value)}")
-    keys = {order_key(stored(item)) for item in value}
-    return _removing("$pullAll", lambda item: order_key(item) in keys)
+    return _removing_equal("$pullAll", value)
+
+
+def _removing_equal(name: str, unwanted: Sequence[object]) -> Operation:
+    key = order_key_in(types_in(unwanted))
+    keys = {key(stored(item)) for item in unwanted}
+    return _removing(name, lambda item: key(item) in keys)
 
 
 # -------------------------------------------------------------------- bits

@@ -241,7 +241,7 @@ def scalar_of(type_: Type) -> Scalar:
         shape = ConvertedShape(inner.data_type.to_python, shape_of(listed), True)
         return Scalar(scalar_of(listed).graphql, listed, shape)
     if inner == REAL:
-        to_json = inner.data_type.to_json  # its string for NaN becomes an error of the field
+        to_json: Callable[[float], Any] = inner.data_type.to_json  # its string for NaN becomes an error of the field
         return Scalar(scalar.graphql, DOUBLE, ConvertedShape(lambda value: float(to_json(value)), scalar.shape, True))
     if inner == JSON_TEXT:
         return Scalar(scalar.graphql, JSON, ConvertedShape(inner.data_type.to_python, scalar.shape, True))
@@ -321,7 +321,7 @@ def _coercer(scalar: Scalar) -> Callable[[object], object]:
         if kind is Kind.TEXT and not isinstance(value, dict | list):
             return str(value)
         if isinstance(value, int | float | Decimal) and not isinstance(value, bool):
-            if kind is Kind.FLOAT:
+            if kind is Kind.FLOAT and not (isinstance(value, int) and float(value) != value):
                 return float(value)
             if kind is Kind.DECIMAL:
                 return Decimal(str(value))

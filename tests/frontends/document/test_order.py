@@ -15,6 +15,7 @@ from bson import Binary, Code, Decimal128, Int64, MaxKey, MinKey, ObjectId, Rege
 from bson.errors import InvalidDocument
 from hypothesis import given, settings
 
+import phantomdb
 from phantomdb.core._ext.values import document, document_order, key_tuple
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.values import Kind
@@ -214,3 +215,28 @@ def test_damaged_values_raise_corruption(data: bytes) -> None:
 )
 def test_each_value_has_mongodbs_type_name(value: Any, name: str) -> None:
     assert values.type_name(value) == name
+
+
+@pytest.mark.parametrize("odd", [[float("nan")], [MinKey(), None], [{"year": 1, "day": 2}, {"year": 2, "day": 1}]])
+def test_an_index_does_not_change_the_order_of_a_sort(odd: list[object]) -> None:
+    with phantomdb.open(":memory:") as db:
+        items = db.collection("item")
+        items.insert_many([{"_id": at, "x": value} for at, value in enumerate([*odd, *range(50)])])
+        wanted = [[item["_id"] for item in items.find(sort=[("x", sign)], limit=3)] for sign in (1, -1)]
+        items.create_index("x")
+        found = [items.find(sort=[("x", sign)], limit=3, hint="x_1") for sign in (1, -1)]
+        assert [[item["_id"] for item in each] for each in found] == wanted
+
+
+@pytest.mark.slow
+def test_an_index_finds_the_numbers_between_a_float_and_its_shortest_digits() -> None:
+    numbers = [2.0**60, 2**60, 2**60 + 1, 1152921504606847000, Decimal128(str(2**60)), 0.1, 2.0**-30]
+    numbers += map(Decimal128, ["0.1", "0.10000000000000000001", "9.31322574615478515625E-10"])
+    with phantomdb.open(":memory:") as db:
+        items = db.collection("item")
+        items.insert_many([{"_id": at, "x": number} for at, number in enumerate(numbers)])
+        items.create_index("x")
+        tests = [{operator: number} for number in numbers for operator in ("$eq", "$lt", "$lte", "$gt", "$gte")]
+        for test in [*tests, *[{"$not": test} for test in tests]]:
+            found = sorted(item["_id"] for item in items.find({"x": test}, hint="x_1"))
+            assert found == [item["_id"] for item in items.find({"x": test}, hint=[("$natural", 1)])], test

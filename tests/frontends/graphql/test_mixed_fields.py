@@ -37,3 +37,11 @@ def test_a_string_finds_the_values_that_it_spells(where: str, operand: str, foun
             ):
                 assert sorted(one["_id"] for one in answer.data["e"]) == list(found)
             db.collection("e").create_index("v")
+
+
+def test_an_integer_that_a_float_would_round_is_an_error_of_its_field() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.collection("item").insert_many([{"_id": 1, "x": 1.5}, {"_id": 2, "x": 2**53 + 1}, {"_id": 3, "x": 2}])
+        result = db.graphql("{ item { x } }")
+    assert result.data == {"item": [{"x": 1.5}, {"x": None}, {"x": 2.0}]}
+    assert [error["path"] for error in result.errors] == [["item", 1, "x"]]
