@@ -514,7 +514,9 @@ def serve(
         str | None,
         typer.Option(
             metavar="HOST:PORT",
-            help="Become a node of a cluster: the --node-port of one, or of several with commas; or a URL.",
+            help="Become a node of a cluster: the --node-port of one, or of several with commas; or a URL. "
+            "Give one with a key by the environment, which other users cannot read.",
+            envvar="PHANTOMDB_JOIN",
             show_default=False,
         ),
     ] = None,

@@ -11,10 +11,12 @@ BACKLOG = 512  # connections not yet accepted
 
 
 def listen(host: str, port: int) -> socket.socket:
-    """Raises OSError if the address is not this machine's, or the port is in use."""
+    """Raises OSError if the address is not this machine's, or the port is in use. The address :: stands for all of both
+    IPv6 and IPv4, as it does at the ports of ZeroMQ and Flight."""
     family, _, _, _, address = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
+    is_dual = address[0] == "::" and socket.has_dualstack_ipv6()
     try:
-        listener = socket.create_server(address[:2], family=family, backlog=BACKLOG)
+        listener = socket.create_server(address[:2], family=family, backlog=BACKLOG, dualstack_ipv6=is_dual)
     except OSError as error:
         if error.errno != errno.EADDRINUSE:
             raise
