@@ -3,6 +3,7 @@ docs/guides/python-in-sql.md is the manual.
 
 annotations.py     the types of a function, from its annotations
 validation.py      pydantic, for annotations that say more than a type; validated.py wraps a function for SQL in it
+special_types.py   the plain types behind pydantic's own, such as str for EmailStr
 versions.py        a digest of a function's code, for indexes
 registered.py      the functions of one database; they live in memory, and the catalog knows nothing of them
 registration.py    changes them while sessions run

@@ -94,7 +94,7 @@ class Parameter(NamedTuple):
     hint: Hint
     default: object = MISSING
     annotation: object = MISSING
-    has_field: bool = False  # the default in Python's signature is pydantic's Field(), not `default`
+    has_field: bool = False  # the default in Python's signature is pydantic's Field()
 
     @property
     def is_required(self) -> bool:
@@ -205,7 +205,7 @@ def hint_of(annotation: object) -> Hint:
     if is_record(annotation) and not hasattr(annotation, "_fields"):
         return Hint(v.JSON)
     if is_constraint(annotation):
-        from phantomdb.core.python_functions.validation import plain_annotation
+        from phantomdb.core.python_functions.special_types import plain_annotation
 
         if (plain := plain_annotation(annotation)) is not None:
             return hint_of(plain)
@@ -253,11 +253,8 @@ def parameters_of(
         elif parameter.kind in (parameter.POSITIONAL_ONLY, parameter.POSITIONAL_OR_KEYWORD):
             hint = hint_of(parameter.annotation)
             hint = hint._replace(takes_null=hint.takes_null or parameter.default is None)
-            named.append(Parameter(parameter.name, hint, parameter.default, parameter.annotation))
-            if type(parameter.default).__name__ == "FieldInfo":
-                from phantomdb.core.python_functions.validated import with_field
-
-                named[-1] = with_field(named[-1])
+            has_field = type(parameter.default).__name__ == "FieldInfo"
+            named.append(Parameter(parameter.name, hint, parameter.default, parameter.annotation, has_field))
         elif parameter.kind is parameter.KEYWORD_ONLY and parameter.default is MISSING:
             raise InvalidArgument(f"SQL cannot pass the keyword-only parameter {parameter.name}; give it a default")
     return Parameters(tuple(named), rest, rest_annotation)
@@ -287,8 +284,8 @@ def columns_of(annotation: object, name: str) -> dict[str, Type] | None:
 def row_of(annotation: object) -> object:
     """The annotation of a row, from that of a table function's result."""
     if isinstance(annotation, Mapping):
-        columns = {name: Any if isinstance(item, str) else item for name, item in annotation.items()}
-        return tuple[tuple(columns.values())] if len(columns) > 1 else next(iter(columns.values()), Any)  # type: ignore[misc]
+        columns = tuple([object if isinstance(item, str) else item for item in annotation.values()])
+        return columns[0] if len(columns) == 1 else types.GenericAlias(tuple, columns)
     if (typing.get_origin(annotation) or annotation) not in _ITERATORS:
         return annotation
     return next(iter(typing.get_args(annotation)), MISSING)

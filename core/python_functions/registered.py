@@ -147,8 +147,9 @@ def described_function(
     if batches:
         _require_types_only(taken, returned, "a function over batches")
     elif result is not None or taken.has_field or any(map(needs_validation, taken.annotations)):
-        from phantomdb.core.python_functions.validated import Validated
+        from phantomdb.core.python_functions.validated import Validated, with_field
 
+        taken = taken._replace(named=tuple([with_field(one) if one.has_field else one for one in taken.named]))
         target = validated = Validated(function, declaration, taken, result, needs_validation)
         code += [one for validator in validated.validators for one in validator.code]
     digest = (version_of(*code) if version is None else f"version {version}") if is_immutable else ""

@@ -70,18 +70,18 @@ def is_lazy(function: Callable[..., object]) -> bool:
     return any(test(one) for one in (function, inspect.unwrap(function)) for test in tests)
 
 
-def require_finished(returned: Any, name: str) -> None:
+def require_finished(returned: object, name: str) -> None:
     """Raises InvalidDefinition if the body of the function `name` has not run. Under a decorator, only the result shows
     that a function is an `async def` or a generator."""
     if (kind := _UNFINISHED.get(type(returned))) is not None:
-        if not isinstance(returned, AsyncGeneratorType):
+        if isinstance(returned, CoroutineType | GeneratorType):
             returned.close()
         raise InvalidDefinition(
             f"{name} has not run: it has returned {kind}; write it with def and return, without async and yield"
         )
 
 
-def as_timedeltas(value: Any) -> Any:
+def as_timedeltas(value: object) -> object:
     """An interval, or those in a list, as Python's spans of time."""
     if isinstance(value, v.Interval):
         return datetime.timedelta(_MONTH_DAYS * value.months + value.days, microseconds=value.microseconds)

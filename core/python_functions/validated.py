@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain, repeat
-from typing import Any
+from typing import cast
 
 from phantomdb.core.errors.statements import DatatypeMismatch, InvalidParameterValue
 from phantomdb.core.functions.registry import FunctionKind
@@ -58,11 +58,11 @@ class Validated:
                 arguments.append(value if value is None or validator is None else validator.valid(value))
             except Unfit as unfit:
                 raise InvalidParameterValue(f"the Python function {self._name} refuses {unfit.within(label)}") from None
-        returned: Any = self._function(*arguments, *(one.default for one in self._defaults[len(values) :]))
+        returned = self._function(*arguments, *(one.default for one in self._defaults[len(values) :]))
         if self._result is None or returned is None:
             return returned
         if self._columns is not None:
-            return map(self._valid, self._rows(returned, self._columns))
+            return map(self._valid, self._rows(cast("Iterable[object]", returned), self._columns))
         require_finished(returned, self._name)
         return self._valid(returned)
 
@@ -79,7 +79,7 @@ class Validated:
             return value
         return self._result.dumped(value, as_json=self._as_json)
 
-    def _rows(self, returned: Iterable[Any], columns: list[str]) -> Iterator[object]:
+    def _rows(self, returned: Iterable[object], columns: list[str]) -> Iterator[object]:
         """Single rows, in the form that their annotation takes."""
         for item in [returned] if is_table(returned) else returned:
             rows = [item]

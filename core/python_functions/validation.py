@@ -12,8 +12,7 @@ import typing
 from collections.abc import Callable, Iterator
 from functools import cache, cached_property
 from types import FunctionType, MethodType
-from typing import Annotated, Any, NewType
-from uuid import UUID
+from typing import Any, NewType, cast
 
 import msgspec
 from pydantic import BaseModel, ConfigDict, PydanticUndefinedAnnotation, PydanticUserError, TypeAdapter, ValidationError
@@ -27,22 +26,11 @@ PROBLEMS_MAX = 20  # of one value; a long list may have one for each item
 _CODE = FunctionType, MethodType
 _CONFIG = ConfigDict(arbitrary_types_allowed=True)
 _CONSTRAINTS = "gt ge lt le multiple_of min_length max_length pattern max_digits decimal_places expected".split()
-_BY_FORMAT: dict[str, object] = {  # JSON Schema's formats, and then its types
-    "date": datetime.date,
-    "time": datetime.time,
-    "date-time": Annotated[datetime.datetime, "timestamptz"],
-    "duration": datetime.timedelta,
-    "uuid": UUID,
-    "string": str,
-    "integer": int,
-    "number": float,
-    "boolean": bool,
-}
 
 
 def field_of(annotation: object, default: object = MISSING) -> FieldInfo:
     """A parameter or attribute as pydantic sees it. A `Field()` may stand in the annotation or be the default."""
-    untyped: Any = annotation
+    untyped = cast("type", annotation)
     if isinstance(default, dataclasses.Field) and isinstance(default.default, FieldInfo):
         default = default.default
     if default is MISSING:
@@ -55,11 +43,12 @@ def is_model(class_: object) -> bool:
     return isinstance(class_, type) and "__pydantic_validator__" in vars(class_)
 
 
-def fields_of(class_: Any) -> dict[str, FieldInfo]:
+def fields_of(class_: type) -> dict[str, FieldInfo]:
     """The fields of a model or dataclass, with its InitVars. May raise InvalidDefinition."""
     if issubclass(class_, BaseModel):
         Validator(FieldInfo.from_annotation(class_), class_.__name__)  # resolves its forward references
         return dict(class_.model_fields)
+    assert dataclasses.is_dataclass(class_)
     hints = hints_of(class_, class_.__name__)
     return {
         name: field_of(hints[name], field)
@@ -78,19 +67,6 @@ def hints_of(target: object, name: str) -> dict[str, object]:
         ) from None
 
 
-def plain_annotation(annotation: Any) -> object | None:
-    """The ordinary class that stands for one of pydantic's in a schema: str for EmailStr, date for PastDate."""
-    if not hasattr(annotation, "__get_pydantic_core_schema__"):
-        return None
-    try:
-        schema = TypeAdapter(annotation).json_schema()
-    except PydanticUserError:
-        return None
-    if getattr(annotation, "__name__", "") == "NaiveDatetime":  # JSON Schema has one format for both kinds
-        return Annotated[datetime.datetime, "timestamp"]
-    return _BY_FORMAT.get(schema.get("format", "")) or _BY_FORMAT.get(str(schema.get("type")))
-
-
 class Validator:
     """The rules of one annotated value. Raises InvalidDefinition, which says `where` the annotation is."""
 
@@ -98,9 +74,10 @@ class Validator:
         self.field, self.annotation = field, field.rebuild_annotation()
         if any(isinstance(part, msgspec.Meta) for part in parts_of(self.annotation)):
             raise InvalidDefinition(f"{where}: nothing would check msgspec's Meta; write pydantic's Field")
-        wrapped: Any = NewType("Value", self.annotation)  # behind it, a dataclass takes the configuration too
+        # Behind a NewType, a dataclass takes the configuration too.
+        wrapped = cast("type", NewType("Value", self.annotation))
         try:
-            self._adapter: TypeAdapter[Any] = TypeAdapter(wrapped, config=_CONFIG)
+            self._adapter: TypeAdapter[object] = TypeAdapter(wrapped, config=_CONFIG)
             self._adapter.rebuild()
         except (PydanticUserError, PydanticUndefinedAnnotation) as error:
             raise InvalidDefinition(f"{where}: {error.message}") from None
@@ -108,7 +85,7 @@ class Validator:
         self._takes_timedelta = datetime.timedelta in arguments_in(self.annotation)
         self.says_more = says_more(self.annotation)
 
-    def valid(self, value: object) -> Any:
+    def valid(self, value: object) -> object:
         """The value, converted to the annotated class. Raises Unfit, and what a validator raises besides ValueError."""
         try:
             return self._validate(as_timedeltas(value) if self._takes_timedelta else value, by_name=True)
@@ -116,7 +93,7 @@ class Validator:
             found = error.errors(include_url=False, include_context=False, include_input=False)[:PROBLEMS_MAX]
         raise Unfit([Problem(one["loc"], one["msg"].removeprefix("Value error, "), one["type"]) for one in found])
 
-    def dumped(self, value: object, *, as_json: bool = False) -> Any:
+    def dumped(self, value: object, *, as_json: bool = False) -> object:
         """A valid value after its serializers, with dicts in place of models and dataclasses."""
         return self._adapter.dump_python(value, mode="json" if as_json else "python", by_alias=as_json, warnings=False)
 
@@ -156,7 +133,7 @@ def require_valid_attributes(value: Any) -> None:
                 raise unfit.within(name) from None
 
 
-def _items_of(schema: object, key: object = None) -> Iterator[tuple[object, Any]]:
+def _items_of(schema: object, key: object = None) -> Iterator[tuple[object, object]]:
     """The leaves of one of pydantic's schemas, each with its key."""
     if isinstance(schema, dict):
         for name, item in schema.items():

@@ -22,13 +22,13 @@ from pydantic_core import PydanticUndefined
 from phantomdb.core import values as v
 from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.python_functions.annotations import type_named
+from phantomdb.core.python_functions.special_types import plain_annotation
 from phantomdb.core.python_functions.validation import (
     Validator,
     field_of,
     fields_of,
     hints_of,
     is_model,
-    plain_annotation,
 )
 from phantomdb.core.values import Type
 from phantomdb.frontends.graphql.python.rows import TableRow
@@ -150,13 +150,13 @@ class Annotations:
         scalar = Scalar(named, _bounds_of(named), is_timedelta=hint is datetime.timedelta)
         return Nullable(scalar) if type_.is_nullable else scalar
 
-    def _literal(self, hint: object, allowed: Sequence[Any], where: str, is_input: bool) -> PythonType:
+    def _literal(self, hint: object, allowed: Sequence[object], where: str, is_input: bool) -> PythonType:
         """Texts that are names become an enum, which is called after the place of the annotation."""
         values = [value for value in allowed if value is not None]
         if len(classes := set(map(type, values))) != 1:
             raise InvalidDefinition(f"{where}: the values of a Literal must have one class")
-        if classes == {str} and all(map(_ENUM_VALUE.fullmatch, values)):
-            type_: PythonType = Enumerated(hint, type_name(where), {value: value for value in values})
+        if classes == {str} and all(_ENUM_VALUE.fullmatch(str(value)) for value in values):
+            type_: PythonType = Enumerated(hint, type_name(where), {str(value): value for value in values})
         else:
             type_ = self.type_of(classes.pop(), where, is_input=is_input)
         return Nullable(type_) if None in allowed else type_

@@ -259,7 +259,7 @@ class Enumerated(Named):
     An Enum that mirrors an enumerated type of SQL has that type in GraphQL too, so that one variable serves both.
     """
 
-    def __init__(self, class_: Any, name: str, members: Mapping[str, Any]) -> None:
+    def __init__(self, class_: object, name: str, members: Mapping[str, object]) -> None:
         super().__init__(class_, name)
         self.members, self._is_enum = members, isinstance(class_, type)
         values = {one.value: one for one in members.values() if isinstance(one, Enum) and isinstance(one.value, str)}
@@ -267,7 +267,7 @@ class Enumerated(Named):
         self._spellings = [members, values] if is_clear else [members]
         self._read = {key: one for spelling in self._spellings for key, one in spelling.items()}
 
-    def _mirrored(self, schema: SchemaBase) -> tuple[Labels, Mapping[str, Any]] | None:
+    def _mirrored(self, schema: SchemaBase) -> tuple[Labels, Mapping[str, object]] | None:
         """SQL's type of this name, and the members by its labels. Either side may have more than the other, since a
         migration and a deployment do not happen at once."""
         number = schema.types.owner(self.name)
