@@ -1,8 +1,9 @@
 """Stems are a stored format: another version of the stemmer gives some words other lexemes, which searches then miss.
 
 A table that holds stems records the version. When that is not today's, its generated columns and indexes are computed
-again (formats.py). Other columns of lexemes do not say from which text they came, so they are marked, and named to the
-user until REINDEX TABLE. An index for text search also records the version in its own `key_formats`.
+again (formats.py), and other columns are aligned with the texts of their rows (core/tables/work/restemming.py). Where
+that fails they are marked, and not searched until the user has computed them again and confirmed it by REINDEX TABLE.
+An index for text search also records the version in its own `key_formats`.
 """
 
 from __future__ import annotations
@@ -14,19 +15,20 @@ from msgspec.structs import replace
 from phantomdb.core.catalog.catalog import changed_part
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.objects import Column, Index, Table
+from phantomdb.core.errors.statements import NotInThatState
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import Type
 
 STEMS = 0  # stands for a table's stems among the ids of its keys
-_RELEASED = "1, stems 3.1.0"  # the only version that 0.3.0 had, which therefore is not recorded
 
 
 def todays_stemmer() -> str:
-    """The value of Table.stemmer for stems of this process."""
+    """The value of Table.stemmer for today's stems. It is empty for those of PyStemmer 3.1, up to 0.4.0."""
     from phantomdb.core.text_search.configurations import version
 
-    return "" if version() == _RELEASED else version()
+    return version()
 
 
 def _has_lexemes(type_: Type) -> bool:
@@ -90,8 +92,8 @@ def stems_warning(table: Table) -> str | None:
     """What the user must do about a table's stems; None if they are all today's."""
     if has_outdated_stems(table):
         return (
-            f'table "{table.name}" has stems of another version of PyStemmer, so searches miss some words: '
-            f'give all nodes one version, then open the database for writing, or run REINDEX TABLE "{table.name}"'
+            f'table "{table.name}" has stems of another version of Snowball, so a search would miss some words: '
+            f'upgrade all nodes, or open the database for writing, or run REINDEX TABLE "{table.name}"'
         )
     if marked := [column.name for column in written_columns(table) if column.has_other_stems]:
         return f'{other_stems(table.name, marked)}, then run REINDEX TABLE "{table.name}"'
@@ -105,14 +107,37 @@ def mismatch_warnings(objects: Iterable[object]) -> Iterator[str]:
     return filter(None, map(stems_warning, outdated))
 
 
-def import_warnings(table: Table, names: Iterable[str]) -> list[str]:
-    """The warning, if any, for loading these columns from a file, which does not say what has made its stems."""
-    loaded = {column.name for column in written_columns(table)}.intersection(names)
-    return [other_stems(table.name, [name]) for name in sorted(loaded)]
+def _stale_columns(table: Table) -> set[int]:
+    """The ids of the columns whose lexemes may be those of another stemmer."""
+    if has_outdated_stems(table):
+        return {column.id for column in (*written_columns(table), *generated_columns(table))}
+    return {column.id for column in table.columns if column.has_other_stems}
+
+
+def require_todays_stems(relation: object, columns: Iterable[int]) -> None:
+    """Raises NotInThatState if a search in these columns of a table may miss words."""
+    if isinstance(relation, Table) and not _stale_columns(relation).isdisjoint(columns):
+        raise NotInThatState(str(stems_warning(relation)), table=relation.name)
+
+
+def require_searchable(tables: Iterable[Table], tree: object) -> None:
+    """Raises NotInThatState if a plan may match a query with stored lexemes of another stemmer."""
+    for table in tables:
+        if not (stale := _stale_columns(table)):
+            continue
+        sound = {
+            scanned.column.id
+            for scan in walk(tree)
+            if isinstance(scan, plan.Scan)
+            for scanned in scan.columns
+            if scan.table != table.id or scanned.source not in stale
+        }
+        matches = [part for part in walk(tree) if isinstance(part, plan.Call) and part.name in ("@@", "@@@")]
+        operands = [part for match in matches for part in walk(match) if isinstance(part, plan.Column)]
+        if any(_has_lexemes(column.type) and column.id not in sound for column in operands):
+            require_todays_stems(table, stale)
 
 
 def other_stems(table: str, columns: Iterable[str]) -> str:
     named = ", ".join([f'"{table}"."{column}"' for column in columns])
-    return (
-        f"{named} may have lexemes of another stemmer, which searches miss: compute the values again from their texts"
-    )
+    return f"{named} may have other stems, which a search would miss: compute the values again from their texts"

@@ -14,6 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core.catalog.objects import Table
+from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.indexes.formats import outdated, rebuilt
 from phantomdb.core.indexes.quoted_texts import QUOTED_TEXTS
@@ -21,7 +22,6 @@ from phantomdb.core.indexes.stems import STEMS, stems_warning, with_marks
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.work import Change
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -66,15 +66,15 @@ def warn_of_stems(engine: QueryEngine) -> None:
 
 def _rebuild(session: _Session, table: int, number: int, rows: RowTransaction) -> None:
     from phantomdb.core.tables.work import put_off_builds
-    from phantomdb.core.tables.work.reading import is_empty
 
-    def apply(catalog: Catalog) -> Change:
-        change = rebuilt(catalog, table, number)
-        if number == STEMS and is_empty(rows, table):
-            change = change._replace(catalog=change.catalog.with_object(with_marks(change.catalog.table(table), ())))
-        return put_off_builds(rows, change)[0]
+    session.define(rows, lambda catalog: put_off_builds(rows, rebuilt(catalog, table, number))[0])
+    if number == STEMS:
+        from phantomdb.core.tables.work.restemming import restem
 
-    session.define(rows, apply)
+        marked = [column for column in rows.catalog.table(table).columns if column.has_other_stems]
+        left = [column for column in marked if not restem(rows, rows.catalog.table(table), column)]
+        if left != marked:
+            session.define(rows, lambda catalog: Change(catalog.with_object(with_marks(catalog.table(table), left))))
 
 
 def _report(engine: QueryEngine, table: Table, number: int, error: PhantomError) -> None:

@@ -18,6 +18,7 @@ from phantomdb.core._ext.text_search.analyzer import Analyzer, lower
 from phantomdb.core.errors.statements import ProgramLimitExceeded, UndefinedObject
 from phantomdb.core.text_search import tokens
 from phantomdb.core.text_search.accents import unaccent
+from phantomdb.core.text_search.stemmers import SNOWBALL, stemmer
 
 SIMPLE, UNACCENT = "simple", "unaccent"  # the second is the dictionary of that extension
 Mappings = tuple[tuple[int, tuple[str, ...]], ...]  # kinds of tokens, each with the names of its dictionaries
@@ -28,7 +29,6 @@ LANGUAGES = tuple(
     yiddish""".split()
 )
 NAMES = (SIMPLE, *LANGUAGES)
-_DUTCH = "dutch_porter"  # Snowball 3 has given the name "dutch" to another algorithm
 _WITH_ENGLISH = frozenset({"hindi", "russian"})  # their words in ASCII are taken for English
 _STOP_WORDS = Path(__file__).with_name("stop_words")  # importlib.resources would import tempfile, zipfile and more
 _STEMMED_BYTES_MAX = 1000
@@ -57,11 +57,8 @@ class Dictionary:
         if word in self.stop_words:
             return ""
         if not hasattr(self._of_thread, "stemmer"):
-            import Stemmer
-
-            is_renamed = self.language == "dutch" and _DUTCH in Stemmer.algorithms()
-            self._of_thread.stemmer = Stemmer.Stemmer(_DUTCH if is_renamed else self.language, 0)
-        stemmed: str = self._of_thread.stemmer.stemWord(word)
+            self._of_thread.stemmer = stemmer(self.language)
+        stemmed: str = self._of_thread.stemmer(word)
         return stemmed or word
 
 
@@ -154,12 +151,6 @@ def dictionary(name: str) -> Dictionary:
     return _dictionary(language)
 
 
-@cache
 def version() -> str:
     """Changes whenever a text may get other lexemes. Indexes and tables record it: core/indexes/stems.py."""
-    import Stemmer
-
-    stems = Stemmer.version()
-    if stems == "2.0.1":  # which both 2.2 and 3.0 answer
-        stems = "3.0.0" if _DUTCH in Stemmer.algorithms() else "2.2.0"
-    return f"{_ANALYSIS_VERSION}, stems {stems}"
+    return f"{_ANALYSIS_VERSION}, stems {SNOWBALL}"

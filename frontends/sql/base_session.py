@@ -289,13 +289,11 @@ class BaseSqlSession(ABC):
                 raise
             self._plans.bound.put(key, None)  # a later f(?) means that of the SELECT list
             return self._bind(statement, parameters, passed, mismatches)
-        if (store := self.session.engine.store).replica is not None or store.options.read_only:  # others rebuild stems
-            from phantomdb.core.indexes.stems import mismatch_warnings
+        if statement.kind in CHANGES and (styles := self.session.scope.styles) is not None:
+            from phantomdb.frontends.sql.warnings import of_styles
 
-            for text in mismatch_warnings(map(catalog.get, entry.used)):
+            for text in of_styles(map(catalog.get, entry.used), styles):
                 self.session.warn(text)
-        if statement.kind in CHANGES:
-            self._warn_of_stored_values(statement, list(map(catalog.get, entry.used)))
         _give_source(entry, statement, None if is_typed else declared, is_repeated=not (entry.fields or past))
         if self.session.engine.shortcuts.are_on and not (entry.frames or entry.fields or same or past):
             entry = replace(entry, dependencies=self._dependencies(queries, entry))
@@ -304,21 +302,6 @@ class BaseSqlSession(ABC):
         if not entry.frames:
             self._plans.bound.put(key, entry)
         return entry
-
-    def _warn_of_stored_values(self, statement: parse.Statement, used: Sequence[object]) -> None:
-        session, texts = self.session, list[str]()
-        if (styles := session.scope.styles) is not None:
-            from phantomdb.frontends.sql.warnings import of_styles
-
-            texts += of_styles(used, styles)
-        # A dump empties the search path. Our shell gives this warning by itself, for any script.
-        if statement.kind == "InsertStmt" and not any(session.search_path) and session.backend.protocol == "postgres":
-            from phantomdb.core.indexes.stems import other_stems, written_columns
-
-            tables = [item for item in used if isinstance(item, Table)]
-            texts += [other_stems(table.name, [one.name]) for table in tables for one in written_columns(table)]
-        for text in texts:
-            session.warn(text)
 
     def _dependencies(self, queries: QueryBinder, bound: BoundStatement) -> Dependencies | None:
         """Sessions with temporary objects each have another catalog, and would take a shared plan from each other."""
@@ -431,6 +414,11 @@ class BaseSqlSession(ABC):
             tree = with_bodies(queries, tree)
         catalog, fields, used = queries.names.catalog, queries.names.fields, tuple(sorted(queries.names.used))
         require_populated(catalog, used)
+        tables = [item for item in map(catalog.get, catalog.with_tables_below(used)) if isinstance(item, Table)]
+        if any(not column.type.innermost.is_primitive for table in tables for column in table.columns):
+            from phantomdb.core.indexes.stems import require_searchable
+
+            require_searchable(tables, tree)
         prepared = None
         # A prepared statement would not notice other frames, new fields, or that parameters are no longer equal.
         is_fleeting = (

@@ -32,12 +32,3 @@ def _written_values(definition: object) -> Iterator[plan.Expression]:
             yield part.argument
         elif isinstance(part, plan.Call) and part.overload.writes_arguments:
             yield from part.arguments
-
-
-def of_restored_lexemes(definition: object) -> Iterator[str]:
-    """A warning if a view or policy from a dump has a constant whose words are stemmed already."""
-    if any(
-        isinstance(part, plan.Literal) and part.value is not None and part.type.name in ("tsquery", "tsvector")
-        for part in walk(definition)
-    ):
-        yield "a constant may have lexemes of another stemmer, which searches miss: write its words in to_tsquery()"

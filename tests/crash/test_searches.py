@@ -15,7 +15,6 @@ import phantomdb
 from phantomdb.core.backups.places import Folder
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.indexes.registry import method_named
-from phantomdb.core.indexes.stems import todays_stemmer
 from phantomdb.errors import QueryError
 from tests.support.backups import back_up, restored
 from tests.support.indexes import by_index
@@ -137,10 +136,10 @@ def test_an_index_of_vectors_of_the_first_version_is_built_again(tmp_path: Path,
 
 
 def test_the_stored_sample(tmp_path: Path, calls: list[str]) -> None:
-    """Read-only, nothing can be built again: so its entries are those that this version would write."""
+    """Its indexes of texts have another stemmer's lexemes, and are built again."""
     with tarfile.open(TESTS / "samples" / "search-format-5.tar.xz") as archive:
         archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
-    with phantomdb.open(tmp_path / "db", read_only=not todays_stemmer()) as db:  # another stemmer must build them
+    with phantomdb.open(tmp_path / "db") as db:
         assert db.sql("SELECT v::text, h::text, words::text, query::text, language::text FROM value").fetchall() == [
             ("[1.5,-2,0.1]", "[0.5,65504]", "'cup' 'tea':1A,3", "'te':*B <2> !'cup' | 'pot'", "german")
         ]

@@ -1,7 +1,4 @@
-"""The functions of text search give PostgreSQL's answers for the manual's paragraphs, and for random texts and queries.
-
-The stemmers here are newer, so a paragraph loses the words that they stem otherwise. Those must be few.
-"""
+"""The functions of text search give PostgreSQL's answers for the manual's paragraphs, and for random texts."""
 
 from __future__ import annotations
 
@@ -16,6 +13,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.catalog.system.expressions import string_text as quoted
+from phantomdb.core.text_search.configurations import LANGUAGES
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.paths import ROOT
 from tests.support.postgresql.answers import complaint, judge_of, ours, theirs
@@ -35,6 +33,7 @@ HEADLINES = [
     "MaxFragments=3, MaxWords=6, MinWords=2, ShortWord=1",
     "HighlightAll=true",
 ]
+STEMMED_OTHERWISE = "university emergency added aktuelle lehrerinnen documentariști lopen".split()  # by Snowball 3
 READERS = ["to_tsquery", "plainto_tsquery", "phraseto_tsquery", "websearch_to_tsquery"]
 
 
@@ -56,13 +55,16 @@ def session() -> Iterator[SqlSession]:
 
 
 @pytest.fixture(scope="module")
-def paragraphs(judge: psycopg.Connection[Any], session: SqlSession) -> list[str]:
-    words = set(WORD.findall(manual()))
-    stems = f"SELECT w, to_tsvector(w) FROM string_to_table('{' '.join(words)}', ' ') w"
-    others = {word for word, _ in {*theirs(judge, stems).rows} - {*ours(session, stems).rows}}
-    assert len(others) < len(words) / 200
-    kept = WORD.sub(lambda word: "" if word[0] in others else word[0], manual())
-    return [paragraph[:1500] for paragraph in kept.split("\n\n") if WORD.search(paragraph[:1500])]
+def paragraphs() -> list[str]:
+    return [paragraph[:1500] for paragraph in manual().split("\n\n") if WORD.search(paragraph[:1500])]
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_words_have_postgresqls_stems(judge: psycopg.Connection[Any], session: SqlSession, language: str) -> None:
+    words = set(WORD.findall(manual().lower()))
+    listed = " ".join(sorted(words)[:: 1 if language == "english" else 10] + STEMMED_OTHERWISE)
+    stems = f"SELECT w, ts_lexize('{language}_stem', w) FROM string_to_table('{listed}', ' ') w"
+    assert {*ours(session, stems).rows} == {*theirs(judge, stems).rows}
 
 
 def jumble(rng: Random, pieces: list[str]) -> str:

@@ -1,7 +1,6 @@
-"""Makes the sample of a database with a locale, and of stems that an older stemmer has made.
+"""Makes the sample of a database with a locale, and of stems that are PostgreSQL's.
 
-pip install --target older pystemmer==2.2.0.3
-PYTHONPATH=older python tests/samples/make_languages.py db && tar cJf tests/samples/languages-format-6.tar.xz db
+python tests/samples/make_languages.py db && tar cJf tests/samples/languages-format-6.tar.xz db
 """
 
 import sys

@@ -17,8 +17,9 @@ from graphql import GraphQLError
 
 from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.indexes.searchable import BM25, Searchable
+from phantomdb.core.indexes.stems import require_todays_stems
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import outputs, transform
+from phantomdb.core.plans.rewrite import columns_of, outputs, transform
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, TEXT
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource
 from phantomdb.frontends.graphql.planning.conditions import value_of
@@ -94,6 +95,8 @@ class RankedSource(ScoredSource):
     ) -> None:
         super().__init__(compiler, entity)
         indexed = _with_columns(criterion.searchable.expression, lambda stored: self.column(stored.id))
+        if criterion.searchable.is_text:
+            require_todays_stems(entity.relation, columns_of(criterion.searchable.expression))
         matches, self._value = (self._words if criterion.searchable.is_text else self._near)(indexed, *criterion)
         self._test = self.builder.both(conditions(self), matches) or matches
         self.distance = self.builder.column(DOUBLE, "distance") if is_sorted_by_score else self._value

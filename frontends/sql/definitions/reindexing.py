@@ -68,7 +68,7 @@ def bind_reindex(ddl: DdlContext, node: pg.ReindexStmt) -> None:
         if written and stems.has_outdated_stems(table):
             ddl.notice(warning(stems.other_stems(table.name, [column.name for column in written])))
         elif node["kind"] == "REINDEX_OBJECT_TABLE" and any(column.has_other_stems for column in written):
-            ddl.notice(f'the lexemes in table "{table.name}" now count as those of the installed stemmer')
+            ddl.notice(f'the lexemes in table "{table.name}" now count as those of the current stemmer')
             steps.append(partial(_unmarked, table=table.id))
     for step in steps:
         ddl.add(step)

@@ -96,12 +96,7 @@ class DdlContext:
         self.rights = rights if rights is not None and isinstance(rights.role, str) else None  # of CREATE ROLE
 
     def warn_of_constants(self, definition: plan.Node | plan.Expression) -> None:
-        """Warns if a new view or policy will read a time otherwise than this session does, or a dump's has stems."""
-        if not any(self.names.search_path):  # as in a dump
-            from phantomdb.frontends.sql.warnings import of_restored_lexemes
-
-            for text in of_restored_lexemes(definition):
-                self.notice(warning(text))
+        """Warns if a new view or policy will read a time otherwise than this session does."""
         if facts(definition).traits & DYNAMIC:
             from phantomdb.core.plans.dynamic_comparisons import utc_warnings
 
