@@ -95,10 +95,11 @@ def test_lock_has_a_version_for_everything() -> None:
 
 
 def test_no_dependency_is_held_at_its_present_release() -> None:
-    """An application that embeds us must be free to take the next release of whatever we share with it."""
+    """An application that embeds us must be free to take the next release of whatever we share with it. DuckDB is
+    bounded, since we name its settings and read its errors, and the stemmers are a stored format."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
     allowed = {one.name: one.specifier for one in map(Requirement, project["dependencies"])}
-    for name in ("duckdb", "pyarrow", "uvicorn"):
+    for name in ("pyarrow", "uvicorn"):
         assert [bound.operator for bound in allowed[name]] == [">="]
 
 

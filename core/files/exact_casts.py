@@ -12,13 +12,12 @@ import re
 from collections.abc import Callable
 from decimal import Context, Decimal
 from functools import partial
-from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.values import DOUBLE, INTERVAL, NUMERIC, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, Kind, Type, array
 from phantomdb.core.values.casts import caster, to_text
 
-Cast = Callable[[Any], Any]
+Cast = Callable[[object], object]
 _WIDEST = {
     Kind.INT: NUMERIC,
     Kind.DECIMAL: NUMERIC,
@@ -53,9 +52,9 @@ def may_change(source: Type, target: Type) -> bool:
 
 def exact_caster(source: Type, target: Type) -> Cast:
     """As caster(), but the function raises InvalidParameterValue for a value that the target cannot hold as it is."""
-    cast = caster(source, target, False)
+    assign = caster(source, target, False)
     if not may_change(source, target):
-        return cast
+        return assign
     if source.element is not None and target.element is not None:
         return partial(_of_elements, exact_caster(source.element, target.element))
     if source.kind is Kind.FLOAT:
@@ -65,26 +64,26 @@ def exact_caster(source: Type, target: Type) -> Cast:
     needs_year = source.kind is Kind.TEXT and target.kind in _DATED
     is_amount = source.kind is Kind.TEXT and target.innermost.name == "money"  # numeric does not read $1,000
 
-    def convert(value: Any) -> Any:
-        kept = cast(value)
+    def convert(value: object) -> object:
+        kept = assign(value)
         if kept is None:
             return None
-        if needs_year and not _YEAR.search(_CLOCK_OR_ZONE.sub("", value)):
+        if needs_year and not _YEAR.search(_CLOCK_OR_ZONE.sub("", str(value))):
             raise InvalidParameterValue(f'"{value}" has no century: write the year with four digits')
-        if _PART_OF_CENT.search(value) if is_amount else not _is_equal(whole(value), widened(kept)):
+        if _PART_OF_CENT.search(str(value)) if is_amount else not _is_equal(whole(value), widened(kept)):
             raise _refusal(value, source, kept, target)
         return kept
 
     return convert
 
 
-def _of_elements(convert: Cast, value: Any) -> Any:
+def _of_elements(convert: Cast, value: object) -> object:
     return [_of_elements(convert, item) for item in value] if isinstance(value, list) else convert(value)
 
 
-def _of_float(source: Type, target: Type, value: float | None) -> Any:
+def _of_float(source: Type, target: Type, value: object) -> object:
     """A float stands for its shortest decimal, of which the cast to numeric would keep only the first digits."""
-    if value is None or not math.isfinite(value):
+    if not isinstance(value, float) or not math.isfinite(value):
         return caster(source, target, False)(value)
     is_whole = source == DOUBLE and value.is_integer() and abs(value) < 1 << 63
     number = Decimal(int(value)) if is_whole else caster(TEXT, NUMERIC)(to_text(value, source))
@@ -104,10 +103,10 @@ def decimal128(number: Decimal) -> object:
         raise InvalidParameterValue(f"{number} has more digits than a number of a document can have") from None
 
 
-def _is_equal(one: Any, other: Any) -> bool:
-    if isinstance(one, list):
+def _is_equal(one: object, other: object) -> bool:
+    if isinstance(one, list) and isinstance(other, list):
         return all(map(_is_equal, one, other))
-    return bool(one == other or (isinstance(one, Decimal) and one.is_nan()))
+    return one == other or (isinstance(one, Decimal) and one.is_nan())
 
 
 def _refusal(value: object, source: Type, kept: object, target: Type) -> InvalidParameterValue:

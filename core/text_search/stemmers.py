@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import cache
 from importlib import import_module
-from typing import Any
 
 from phantomdb.core.errors.statements import NotInThatState
 
@@ -20,19 +19,17 @@ SNOWBALL = "2.2.0"
 def stemmer(language: str) -> Callable[[str], str]:
     """A function from a word to its stem. It has a state, so each thread needs its own. Raises NotInThatState if no
     package has the version."""
-    stem: Callable[[str], str] = _factory()(language).stemWord
+    if _has_snowball("pystemmer"):
+        algorithm = import_module("Stemmer").Stemmer(language, 0)
+    elif _has_snowball("snowballstemmer"):  # whose stemmer() would take any PyStemmer
+        algorithm = getattr(import_module("snowballstemmer"), f"{language.title()}Stemmer")()
+    else:
+        raise NotInThatState(f"text search needs Snowball {SNOWBALL}: pip install snowballstemmer=={SNOWBALL}")
+    stem: Callable[[str], str] = algorithm.stemWord
     return stem
 
 
 @cache
-def _factory() -> Callable[[str], Any]:
-    if _has_snowball("pystemmer"):
-        return lambda language: import_module("Stemmer").Stemmer(language, 0)
-    if _has_snowball("snowballstemmer"):  # whose stemmer() would take any PyStemmer
-        return lambda language: getattr(import_module("snowballstemmer"), f"{language.title()}Stemmer")()
-    raise NotInThatState(f"text search needs the stems of Snowball {SNOWBALL}: pip install snowballstemmer=={SNOWBALL}")
-
-
 def _has_snowball(package: str) -> bool:
     from importlib import metadata  # it loads the modules of e-mail, which most programs never need
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from itertools import islice
-from typing import Any
+from typing import cast
 
 from phantomdb.core._ext.rows.row_changes import RowUpdate
 from phantomdb.core.catalog.objects import Column, Table
@@ -24,8 +24,10 @@ def restem(rows: RowTransaction, table: Table, column: Column) -> bool:
     layout = rows.layout(table.id)
     outputs = [value_of(column), KEY, RECORD, *[value_of(one) for one in table.columns if one.type.family == TEXT.name]]
 
-    def filled(found: Iterable[Any]) -> Iterator[tuple[bytes, list[str], Row]]:
-        return ((row[0], list(filter(None, row[3:])), row[1:3]) for row in found if row[0] is not None)
+    def filled(found: Iterable[Row]) -> Iterator[tuple[bytes, list[str], Row]]:
+        for vector, key, record, *texts in found:
+            if vector is not None:
+                yield cast("bytes", vector), [text for text in texts if isinstance(text, str)], (key, record)
 
     sample = select(rows, layout, outputs, lambda found: [row[:2] for row in islice(filled(found), SAMPLE_ROWS)])
     if not sample:

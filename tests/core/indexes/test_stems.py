@@ -33,7 +33,6 @@ def test_only_a_package_with_postgresqls_version_stems(package: str | None, monk
     if package is not None and not stemmers._has_snowball(package):
         pytest.skip(f"{package} is not installed in that version")
     monkeypatch.setattr(stemmers, "_has_snowball", lambda name: name == package)
-    monkeypatch.setattr(stemmers, "_factory", stemmers._factory.__wrapped__)
     if package is None:
         with pytest.raises(NotInThatState, match="pip install snowballstemmer"):
             stemmers.stemmer("english")

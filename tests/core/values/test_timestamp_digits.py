@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import datetime
+import io
 from collections.abc import Iterator
 
-import pyarrow as pa
 import pytest
 
 import phantomdb
@@ -29,7 +29,7 @@ def test_each_way_of_writing_rounds_a_timestamp_to_its_declared_precision(db: ph
     db.sql("INSERT INTO t (id, at) SELECT id + 2, at + interval '0.0001 s' FROM t")
     db.sql("INSERT INTO t (id, at) VALUES (1, NULL) ON CONFLICT (id) DO UPDATE SET at = ?", [MOMENT])
     assert not db.graphql('mutation { insertT(rows: [{id: 5, at: "2024-01-02T03:04:05.6789"}]) { id } }').errors
-    db.load("t", pa.table({"id": [6], "at": [MOMENT]}))
+    db.sql("COPY t (id, at) FROM ?", [io.BytesIO(f"6\t{MOMENT}\n".encode())])
     assert db.sql("SELECT id, at FROM t ORDER BY id").fetchall() == [(key, ROUNDED) for key in range(1, 7)]
     assert db.sql("SELECT count(*) FROM t WHERE at = ?", [ROUNDED]).scalar() == 6  # by the index
 

@@ -109,7 +109,7 @@ def test_arrow_columns_store_the_same_values_as_rows(
         pa.table({"id": range(len(column), 0, -1), "v": column}),
     )
     target = database.session().catalog.table(database.queries.table_ids(["l"])[0]).columns[1].type
-    assert (stored_columns.by_arrow(column, target) is not None) is is_by_arrow
+    assert (stored_columns.by_arrow(column, target, may_round=False) is not None) is is_by_arrow
 
 
 @pytest.mark.parametrize("zone", [None, "+02:00"])
