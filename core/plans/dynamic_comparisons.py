@@ -18,7 +18,7 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core.errors.statements import UndefinedFunction
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction
 from phantomdb.core.functions.documents.comparisons import has_other_readings_in_utc, is_only_text, may_be_time
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
@@ -56,14 +56,13 @@ def in_utc(definition: T) -> T:
     return transform(rewrite_all(definition), fixed) if _quoted_times(definition) else definition
 
 
-def utc_warnings(definition: object) -> list[str]:
-    """A warning for each quoted time of a new policy or view that in_utc() reads otherwise than its creator does."""
-    return [
-        f"beside a field of documents, a view or policy reads '{text}' in UTC and the default DateStyle; "
-        f"write timestamptz '{text}' to read it as this session does"
-        for text in _quoted_times(definition)
-        if has_other_readings_in_utc(text)
-    ]
+def require_utc_readings(definition: object) -> None:
+    """Refuses a new policy or view with a quoted time that in_utc() reads otherwise than its creator does."""
+    for text in filter(has_other_readings_in_utc, _quoted_times(definition)):
+        raise FeatureNotSupported(
+            f"beside a field of documents, a view or policy would read '{text}' in UTC and the default DateStyle; "
+            f"write timestamptz '{text}' to read it as this session does"
+        )
 
 
 def _quoted_times(definition: object) -> list[str]:

@@ -261,7 +261,7 @@ class DuckConnection:
     def execute(self, sql: str, parameters: Sequence[object] = ()) -> list[tuple[Any, ...]]:
         """Runs a text of our own. Errors are DuckDB's, or those of a stream."""
 
-        def fetch() -> list[tuple[Any, ...]]:
+        def fetch() -> list[tuple[object, ...]]:
             try:
                 return self.cursor.execute(sql, parameters or None).fetchall()
             except Exception as error:  # noqa: BLE001 - DuckDB passes on only the text of a stream's error

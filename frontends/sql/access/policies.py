@@ -121,5 +121,5 @@ def _with_clauses(
 
 def _condition(ddl: DdlContext, table: Table, node: pg.Node, word: str) -> StoredExpression:
     condition = bind_condition(ddl.names, table, Written.in_parentheses_after(ddl.statement, node, word))
-    ddl.warn_of_constants(condition.bound)
+    ddl.check_constants(condition.bound)
     return condition

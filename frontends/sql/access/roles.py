@@ -25,7 +25,6 @@ from phantomdb.core.access.roles import exists as role_exists
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, UndefinedObject
-from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import BUILT_IN, OWNER, PREDEFINED, PUBLIC
 from phantomdb.core.values import TEXT, TIMESTAMPTZ
 from phantomdb.core.values.casts import caster
@@ -175,7 +174,9 @@ def _bind_options(ddl: DdlContext, name: str, chosen: dict[str, pg.DefElem], *, 
                 position=position,
             )
         if option == "superuser" and name in ADMINS:
-            ddl.notice(warning("NOSUPERUSER has no effect on the admin, who may do everything"))
+            raise FeatureNotSupported(
+                "the admin may do everything, and cannot be NOSUPERUSER; use a role of CREATE ROLE"
+            )
         for named in value["arg"]["List"]["items"] if option in ("addroleto", "rolemembers", "adminmembers") else ():
             other = role_in(ddl, named["RoleSpec"])
             role, member = (other, name) if option == "addroleto" else (name, other)

@@ -22,7 +22,6 @@ from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import DYNAMIC, facts
-from phantomdb.core.query.notices import warning
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.names import Names
 
@@ -95,13 +94,12 @@ class DdlContext:
         rights = self.names.rights
         self.rights = rights if rights is not None and isinstance(rights.role, str) else None  # of CREATE ROLE
 
-    def warn_of_constants(self, definition: plan.Node | plan.Expression) -> None:
-        """Warns if a new view or policy will read a time otherwise than this session does."""
+    def check_constants(self, definition: plan.Node | plan.Expression) -> None:
+        """Raises FeatureNotSupported if a new view or policy would read a time otherwise than this session does."""
         if facts(definition).traits & DYNAMIC:
-            from phantomdb.core.plans.dynamic_comparisons import utc_warnings
+            from phantomdb.core.plans.dynamic_comparisons import require_utc_readings
 
-            for text in utc_warnings(definition):
-                self.notice(warning(text))
+            require_utc_readings(definition)
 
     def require_owner(self, item: Owned) -> None:
         """Raises InsufficientPrivilege unless the session owns the object that the statement names. The session itself

@@ -80,7 +80,7 @@ def bind_create_view(ddl: DdlContext, node: pg.ViewStmt) -> None:
     definition = view_definition(queries, name.name, columns, written, is_invoker=chosen.is_invoker, is_roles=is_roles)
     definition = replace(definition, check_option=chosen.check_option, is_barrier=chosen.is_barrier)
     _require_updatable(definition, location_of(node["query"]))
-    ddl.warn_of_constants(definition.query.plan)
+    ddl.check_constants(definition.query.plan)
     if ddl.rights is not None and ddl.names.database.usages:
         from phantomdb.frontends.sql.definitions.result_domains import require_usage
 

@@ -56,6 +56,14 @@ def test_granted_by_acts_only_for_a_role_whose_rights_the_session_has(db: phanto
     assert not grants(db)
 
 
+def test_a_revoke_that_cannot_hold_fails(db: phantomdb.Database) -> None:
+    db.sql("GRANT SELECT ON t TO bob, cy")
+    with pytest.raises(InsufficientPrivilege, match="no privileges could be revoked"):
+        db.session(role="bob").sql("REVOKE SELECT ON t FROM cy")
+    with pytest.raises(phantomdb.errors.FeatureNotSupported, match="NOSUPERUSER"):
+        db.sql("ALTER ROLE phantomdb NOSUPERUSER")
+
+
 def test_a_session_with_claims_passes_nothing_on(db: phantomdb.Database) -> None:
     with pytest.raises(InsufficientPrivilege):
         db.session(role="ann", claims={"sub": "x"}).sql("GRANT SELECT ON t TO bob")

@@ -122,9 +122,9 @@ def test_an_array_that_would_not_begin_at_one_is_refused(session):
 
 
 @pytest.mark.parametrize(("cell", "is_odd"), [(b' "cup"', True), (b'5" disk', True), (b'"5"" disk,"', False)])
-def test_copy_warns_of_a_quote_inside_a_cell(session, cell, is_odd):
-    session.sql("COPY t (id, name) FROM ? (FORMAT csv)", [io.BytesIO(b'"2",""\n3,' + cell + b"\n")])
-    assert has_warned(session, "line 2: a quote") is is_odd
+def test_copy_refuses_a_quote_inside_a_cell(session, cell, is_odd):
+    with pytest.raises(phantomdb.errors.BadFileFormat, match="line 2: a quote") if is_odd else nullcontext():
+        session.sql("COPY t (id, name) FROM ? (FORMAT csv)", [io.BytesIO(b'"2",""\n3,' + cell + b"\n")])
 
 
 @pytest.mark.parametrize("mode", ["BEGIN READ ONLY", "SET default_transaction_read_only = on"])

@@ -268,8 +268,8 @@ def test_no_reader_moves_the_time_of_a_view(db: phantomdb.Database, bound: str) 
         CREATE ROLE guest; GRANT ALL ON late, above TO guest""")
     with db.session() as session:
         session.sql("SET TimeZone = 'Asia/Tokyo'")
-        session.sql(f"CREATE VIEW other AS SELECT _id FROM mail WHERE at >= {bound}")
-        assert ["in UTC" in notice for notice in session.notices] == [True]
+        with pytest.raises(phantomdb.errors.FeatureNotSupported, match="in UTC"):
+            session.sql(f"CREATE VIEW other AS SELECT _id FROM mail WHERE at >= {bound}")
         for role in ("NONE", "guest"):
             session.sql(f"SET ROLE {role}")
             assert session.sql("TABLE late UNION ALL TABLE above").fetchall() == [(5,), (5,)]
