@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -12,6 +12,8 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function
 from phantomdb.core.errors.statements import DatatypeMismatch, UndefinedObject
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.collations import with_collation
+from phantomdb.core.types import Collation
 from phantomdb.core.values import BIGINT, BOOL, RECORD, VOID, Kind, Type, array, composed, record
 from phantomdb.core.values.coercion import FROM_ZERO, with_bounds_of, without_parameters
 
@@ -45,9 +47,20 @@ class Signature(NamedTuple):
 def needs_instance(function: Function, types: Sequence[Type]) -> bool:
     """Whether the body depends on the types of a call: see instance_of()."""
     for type_ in types:  # each call of a function asks, and a generator would take four times as long
-        if type_.name == FROM_ZERO:
+        if type_.name == FROM_ZERO or ((type_.collation or type_.element) and collation_of_call((type_,))):
             return True
     return function.is_generic
+
+
+def collation_of_call(types: Iterable[Type]) -> Collation | None:
+    """The collation that a call's arguments pass on to the parameters and variables of the body, as in PostgreSQL."""
+    collations = (type_.innermost.collation for type_ in types)
+    return next((collation for collation in collations if collation and not collation.is_default), None)
+
+
+def under_call(type_: Type, collation: Collation | None) -> Type:
+    """The type of a parameter or variable in a call with that collation."""
+    return with_collation(type_, collation) if collation and type_.innermost.is_text else type_
 
 
 def current_type(type_: Type, catalog: Catalog) -> Type:
@@ -143,10 +156,11 @@ def _instance(function: Function, types: tuple[Type, ...], _names: tuple[str, ..
             item and replace(item, state=actual(item.state)) for item in (aggregate.plain, aggregate.moving)
         )
         aggregate = replace(aggregate, plain=plain, moving=moving)
+    collation = collation_of_call(arguments)
     parameters = [
         replace(parameter, type=given)
         if is_polymorphic(parameter.type) or parameter.type == RECORD
-        else replace(parameter, type=with_bounds_of(given, parameter.type))
+        else replace(parameter, type=under_call(with_bounds_of(given, parameter.type), collation))
         for parameter, given in zip(function.parameters, arguments, strict=True)
     ]
     columns = tuple([(name, actual(type_)) for name, type_ in function.columns])

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
+from itertools import count
 from typing import TYPE_CHECKING
 
+from phantomdb.core.catalog.signatures import collation_of_call, under_call
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     NullValueNotAllowed,
@@ -53,7 +55,23 @@ def declaring(
     find, is_in_catalog = _type(declaration, namespace, note)
     if declaration.collation:
         find = partial(_collated, find, _value(f"NULL {declaration.collation}", "CollateClause")["CollateClause"])
+    elif "%" not in declaration.type:
+        find = partial(_under_call, find, list(_parameter_slots(namespace)))
     return Declare(Target(variable), find, is_in_catalog, default)
+
+
+def _parameter_slots(namespace: Namespace) -> Iterator[int]:
+    for number in count(1):
+        if (parameter := namespace.find([f"${number}"])) is None:
+            return
+        yield parameter.variable.slot
+
+
+def _under_call(find: _Find, slots: list[int], frame: Frame) -> Declared:
+    type_, domain = find(frame)
+    if type_ is None or type_.innermost.collation is not None:
+        return type_, domain
+    return under_call(type_, collation_of_call(filter(None, [frame.types[slot] for slot in slots]))), domain
 
 
 def _collated(find: _Find, clause: pg.CollateClause, frame: Frame) -> Declared:

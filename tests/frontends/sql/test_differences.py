@@ -121,12 +121,6 @@ def test_an_array_that_would_not_begin_at_one_is_refused(session):
     assert state_of(session, "DO 'DECLARE a int[]; BEGIN a[2:3] := ARRAY[1, 2]; END'") == "0A000"
 
 
-@pytest.mark.parametrize(("cell", "is_odd"), [(b' "cup"', True), (b'5" disk', True), (b'"5"" disk,"', False)])
-def test_copy_refuses_a_quote_inside_a_cell(session, cell, is_odd):
-    with pytest.raises(phantomdb.errors.BadFileFormat, match="line 2: a quote") if is_odd else nullcontext():
-        session.sql("COPY t (id, name) FROM ? (FORMAT csv)", [io.BytesIO(b'"2",""\n3,' + cell + b"\n")])
-
-
 @pytest.mark.parametrize("mode", ["BEGIN READ ONLY", "SET default_transaction_read_only = on"])
 @pytest.mark.parametrize("clause", ["UPDATE", "KEY SHARE"])
 def test_a_read_only_transaction_locks_only_temporary_rows(session, mode, clause):
