@@ -228,6 +228,9 @@ class Leader:
             self._release(last, now)
         if now >= self.next_round:
             self._begin_round(now)
+            if rounds.waiting and len(newest.members.voters) == 1:  # no answer may come to cause another turn
+                rounds.answer(raft.members.agreed(self._round))
+                self._answer_reads()
         retry_before = now - raft.settings.retry_s
         for peer in self.peers.values():
             due = self.released if peer.is_spare else last

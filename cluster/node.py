@@ -51,7 +51,7 @@ QUIET_S = 2.0  # between the heartbeats of an idle group
 ELECTION_TIMEOUT_S = 0.6  # the default, and the least. Leases last as with this one, so nodes may differ in theirs
 
 
-def settings_of(election_timeout_s: float = ELECTION_TIMEOUT_S, *, lease_reads: bool = True) -> Settings:
+def settings_of(election_timeout_s: float = ELECTION_TIMEOUT_S, *, lease_reads: bool = False) -> Settings:
     """Return the settings of a node's replica of the root."""
     return Settings(
         election_min_s=max(election_timeout_s, ELECTION_TIMEOUT_S),

@@ -8,7 +8,8 @@
 
 The session ends with the leader's term or with the connection between the two, and the follower's own term ends with
 it: all its clients then lose what they would lose at a leader that steps down. The leader frees the locks only when the
-session's lease has run out, and the follower renews that lease before it acts.
+session's lease has run out, and the follower renews that lease before it acts. Unless it trusts its clock
+(`lease_reads`), it does so before each call of a client while it has advisory or explicit locks.
 
 Locks on rows are not here: they are intents, kept with their rows (core/storage/sharding/remote_intents.py).
 """

@@ -46,9 +46,13 @@ class Link:
 
     def renew_if_due(self) -> None:
         if self.lease.has_run_out:
-            if not stopping.thread.may_wait:
-                raise WouldBlock
-            self.ask(messages.RENEW, self.session)
+            self.renew()
+
+    def renew(self) -> None:
+        """Have the leader confirm that the session still has its locks. Raises NotLeader."""
+        if not stopping.thread.may_wait:
+            raise WouldBlock
+        self.ask(messages.RENEW, self.session)
 
     def tell(self, method: Method[Q, bool], request: Q, call: _Call | None = None) -> None:
         """Send a request without waiting for the answer. If the request is lost, the term ends."""

@@ -89,6 +89,8 @@ class LockClient:
         except NoAnswer:
             raise NotLeader("no leader has answered") from None
         term = self._root.store.term
+        if isinstance(term, RemoteTerm) and not self._root.raft.settings.lease_reads and term.table.has_guards:
+            term.link.renew()  # the lease seems to last on a machine whose clock has stood still
         term.require()
         return term
 

@@ -90,6 +90,11 @@ class RemoteTable:
         """Return whether the leader has to hear of the owner's end."""
         return (record := self._records.get(owner)) is not None and record.is_known
 
+    @property
+    def has_guards(self) -> bool:
+        """Whether the leader holds a lock for this node that a program may rely on, and that no commit validates."""
+        return any(target[0] in _GUARDS for record in self._records.copy().values() for target, _ in record.sent.copy())
+
     def acquire(self, owner: Owner, target: Target, mode: Mode, timeout_s: float) -> None:
         if not self._take(owner, target, mode, timeout_s):
             raise timed_out(target, timeout_s)

@@ -38,13 +38,15 @@ class Leadership:
         return self.replica.raft.leading is not self._leader or not self.replica.is_leading
 
     @property
+    def is_ready(self) -> bool:
+        """Whether the participant is ready, and the term is not known to be over. Any thread may read this."""
+        return self.ready.is_done and self.ready.error is None and not self.is_over
+
+    @property
     def has_lease(self) -> bool:
         """Whether the participant is ready, and no other replica leads. Any thread may read this."""
-        ready, leader = self.ready, self._leader
-        if not ready.is_done or ready.error is not None or leader is None:
-            return False
         # A replica that `is_leading` has committed the first entry of its term, so this is Raft.lease_until.
-        return self._host.now() < leader.rounds.lease_until and not self.is_over
+        return self._leader is not None and self._host.now() < self._leader.rounds.lease_until and self.is_ready
 
     def require(self) -> None:
         """Raise Elsewhere if the term is over."""

@@ -1,7 +1,8 @@
 """Intents of this node's transactions in the groups that it leads, which a statement's own thread takes and releases.
 
 They are the same intents that a request takes, with the same records at coordinator and leader. So any later step of
-the transaction may be a request, and may go to other groups.
+the transaction may be a request, and may go to other groups. Like those of a request they need no lease: the commit
+fails if they were taken at a leader that had been deposed.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ class LocalIntents:
 
     def _leadership(self, group: int, holder: int) -> Leadership | None:
         leadership = self._leaderships.get(group)
-        return leadership if leadership is not None and leadership.has_lease and holder not in self.arriving else None
+        return leadership if leadership is not None and leadership.is_ready and holder not in self.arriving else None
 
     def participant(self, group: int, holder: int) -> Participant | None:
         """Return the participant at which the transaction may take intents. Return None if it has to send a request,
@@ -40,6 +41,8 @@ class LocalIntents:
         """End a transaction's intents, if they all lie in one group that is led here and have lasted until now. Return
         that group's leadership, or None if nothing was done."""
         if len(groups) != 1 or (leadership := self._leadership(groups[0], holder)) is None:
+            return None
+        if not leadership.has_lease:  # a deposed leader cannot tell that they have lasted
             return None
         if leadership.intents.get(holder) != (self._node, self._coordinator.tokens.get(holder, {}).get(groups[0])):
             return None

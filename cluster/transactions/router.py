@@ -98,7 +98,8 @@ class ClusterRouter:
 
     def lock(self, work: WorkByGroup, granted: set[int]) -> int:
         (group, part), *others = work.parts.items()
-        if not others and group != ROOT and (participant := self.local(group, work.holder)):
+        # A program acts on a lock before it commits, so this needs the lease.
+        if not others and group != ROOT and self.led(group) and (participant := self.local(group, work.holder)):
             with suppress(*NOT_HERE):
                 outcome = participant.lock(part, True)
                 if outcome == 0:

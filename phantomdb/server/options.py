@@ -105,7 +105,7 @@ class ServerOptions(Declared):
     warm_up: bool = flag(True, "whether `serve` loads all its code before it is ready, rather than at the first use")
 
     lease_reads: bool = flag(
-        True, "whether a cluster's leader trusts its clock when it answers reads; turn it off on machines that suspend"
+        False, "whether a cluster's nodes trust their clocks to answer reads alone: faster, but wrong if one is paused"
     )
     election_timeout_s: float = number(
         0.6, 0.6, 60.0, "seconds", "how long nodes wait for a lost leader; raise it on slow or starved machines"

@@ -12,8 +12,9 @@ import logging
 import os
 import socket
 import ssl
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
+from contextlib import asynccontextmanager, suppress
+from ipaddress import IPv4Network
 from typing import TYPE_CHECKING, Protocol, cast, runtime_checkable
 
 from starlette.applications import Starlette
@@ -166,7 +167,7 @@ def _warn_of_unused(options: ServerOptions, *, is_node: bool) -> None:
         )
     for name, is_given in (
         ("zone", options.zone is not None),
-        ("lease_reads", not options.lease_reads),
+        ("lease_reads", options.lease_reads),
         ("election_timeout_s", options.election_timeout_s != ServerOptions().election_timeout_s),
     ):
         if is_given and not is_node:
@@ -179,8 +180,17 @@ def _behind_proxies(options: ServerOptions) -> list[Middleware]:
         return []
     from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 
+    trusted = [*options.trust_proxy, *_mapped(options.trust_proxy)]
     # uvicorn has types of its own for ASGI.
-    return [Middleware(cast("Callable[..., ASGIApp]", ProxyHeadersMiddleware), trusted_hosts=list(options.trust_proxy))]
+    return [Middleware(cast("Callable[..., ASGIApp]", ProxyHeadersMiddleware), trusted_hosts=trusted)]
+
+
+def _mapped(proxies: Iterable[str]) -> Iterator[str]:
+    """The addresses and networks of IPv4 as a socket shows them that listens for IPv6, too."""
+    for proxy in proxies:
+        with suppress(ValueError):
+            network = IPv4Network(proxy)
+            yield f"::ffff:{network.network_address}/{96 + network.prefixlen}"
 
 
 def _routes_of_frontends(service: Service) -> list[BaseRoute]:

@@ -129,7 +129,7 @@ def test_a_websockets_message_is_limited_under_any_web_server() -> None:
 def test_options_that_cannot_hold_are_named_at_once(caplog: pytest.LogCaptureFixture) -> None:
     with phantomdb.open(":memory:") as db:
         application(db)
-        application(db, ServerOptions(connections_max=5, zone="a", lease_reads=False))
+        application(db, ServerOptions(connections_max=5, zone="a", lease_reads=True))
     assert [message.split()[0] for message in caplog.messages] == ["connections_max", "zone", "lease_reads"]
 
 

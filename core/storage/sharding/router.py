@@ -125,8 +125,8 @@ class Router(Protocol):
         from it."""
 
     def local(self, group: int, holder: int, /) -> LedGroup | None:
-        """Returns what led() does, for a transaction that is about to take intents there. From then on they count as
-        taken by validate_and_lock(). None also if the transaction has lost its intents there."""
+        """Returns what led() does, also without the lease, for a transaction that is about to take intents there. From
+        then on they count as taken by validate_and_lock(). None also if the transaction has lost its intents there."""
 
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
         """Sends each (group or ROOT, request) to its leader, all at once, and returns what Participant.read() answers

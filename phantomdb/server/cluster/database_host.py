@@ -106,7 +106,7 @@ class DatabaseHost(ServedDatabase, Host):
         join: str | None = None,
         certificate: Path | None = None,
         *,
-        lease_reads: bool = True,
+        lease_reads: bool = False,
         app: Application | None = None,
         election_timeout_s: float = 0,
         listened_peer: str = "",

@@ -257,7 +257,6 @@ class Member(MemberView):
 
     @property
     def admits_under_lease(self) -> bool:
-        """Whether require() returns the term at once for as long as this node has its lease as the leader."""
         is_running = self.transactions.agent.oracle.is_running and self.health.time.epoch_ns is not None
         return self.term.leads and is_running and self.takes_sessions
 

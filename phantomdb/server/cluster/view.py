@@ -93,6 +93,11 @@ class MemberView(Admitting):
     has_leases: Callable[..., bool]  # FollowerLeases.hold()
 
     @property
+    def admits_under_lease(self) -> bool:
+        """Whether this node leads, and a call needs nothing but the proof of that: its lease, or a majority's word."""
+        return False
+
+    @property
     @abstractmethod
     def term(self) -> Term:
         """The term in which this node leads or runs statements as a follower; otherwise one that is over."""

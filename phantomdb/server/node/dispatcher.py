@@ -94,6 +94,9 @@ class Dispatcher:
     def _has_leases(self, has_grant: bool) -> bool:
         if self.session is None or self._member is None:
             return False
+        if has_grant and self.term is not None and self.term.leads:  # a majority has confirmed this leader: ReadIndex
+            # Rows in groups need a confirmation of their own, and so a thread.
+            return not (self.term.is_over or self._store.is_sharded) and self._member.admits_under_lease
         state = self.session.transaction_state
         # A snapshot that lasts needs a grant, since later statements may read any group.
         if not has_grant and state.takes_lasting_snapshot:
@@ -105,8 +108,8 @@ class Dispatcher:
     def wait(self, request: bytes) -> bool:
         """Lets a request that has got no answer inline wait for a row or a grant. Returns False if it needs a thread.
 
-        It needs a grant for a snapshot that lasts, after each new entry of the root, and when the lease on the root has
-        run out."""
+        It needs a grant for a snapshot that lasts, after each new entry of the root, and whenever the node has no
+        lease. All requests of one round of the loop share their grant."""
         session = self.session
         if session is None:
             return False

@@ -101,7 +101,7 @@ def test_elections_wait_longer_while_votes_take_longer_than_their_timeout(
 
 def test_a_longer_election_timeout_delays_elections_and_lengthens_no_lease() -> None:
     """The other nodes may still have the default, and promise no more than that."""
-    with three_nodes(settings_of(5.0)) as scene:
+    with three_nodes(settings_of(5.0, lease_reads=True)) as scene:
         leader = scene.leader_of(ROOT)
         leader.node.raft.leading.stay_awake(leader.now())
         scene.world.run(scene.world.now + 1)

@@ -34,6 +34,13 @@ def test_reads_share_a_round() -> None:
     assert len(group.reads) == 50 and group[1].leading.rounds.newest == before + 1
 
 
+def test_the_only_voter_answers_a_read_in_the_same_turn() -> None:
+    group = Group(1, lease_reads=False)
+    assert group.campaign(1)
+    group[1].read(1, group.now)
+    assert group.turn(1).reads == [(1, group[1].committed)]
+
+
 def test_replies_to_earlier_heartbeats_do_not_confirm_a_read() -> None:
     group = led_by_1(lease_reads=False)
     group.wait(0.1)

@@ -201,8 +201,8 @@ def test_wildcard_addresses_and_mixed_encryption_of_peers_are_refused() -> None:
 
 
 @pytest.mark.heavy
-def test_without_lease_reads_the_leader_asks_a_majority_for_each_read(tmp_path: Path) -> None:
-    first = Server(tmp_path / "1", "--no-lease-reads")
+def test_by_default_the_leader_asks_a_majority_for_each_read(tmp_path: Path) -> None:
+    first = Server(tmp_path / "1")
     others: list[Nearby] = []
     try:
         others += [Nearby(tmp_path / name, first.address) for name in "23"]

@@ -39,7 +39,7 @@ DELETE = "DELETE FROM item WHERE id = ?"
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with closing(Cluster(tmp_path_factory.mktemp("nodes"))) as nodes:
+    with closing(Cluster(tmp_path_factory.mktemp("nodes"), lease_reads=True)) as nodes:
         spread(nodes.begin(3).any)
         eventually(nodes.leaders_are_as_mapped)
         yield nodes
@@ -271,7 +271,9 @@ def test_each_increment_counts_once_while_nodes_are_killed(tmp_path: Path) -> No
     servers: list[Server] = []
     with ExitStack() as stack:
         for name in "123":
-            servers.append(Server(tmp_path / name, *(("--join", servers[0].address) if servers else ())))
+            servers.append(
+                Server(tmp_path / name, "--lease-reads", *(("--join", servers[0].address) if servers else ()))
+            )
             stack.callback(servers[-1].kill)
         eventually(lambda: are_equal(servers[0], 3))
         spread(servers[0])

@@ -51,7 +51,7 @@ WHERE = f"SELECT {HERE} FROM (SELECT count(*) FROM task WHERE org = %s) AS rows"
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Nearby]]:
-    with sharded_nodes(tmp_path_factory.mktemp("nodes")) as started:
+    with sharded_nodes(tmp_path_factory.mktemp("nodes"), lease_reads=True) as started:
         with connect(started[0]) as link:
             link.execute(TABLES)
         yield started

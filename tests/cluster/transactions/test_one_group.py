@@ -52,7 +52,7 @@ LEVELS = "read committed", "repeatable read", "serializable"
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with closing(Cluster(tmp_path_factory.mktemp("nodes"), durability="none")) as nodes:
+    with closing(Cluster(tmp_path_factory.mktemp("nodes"), durability="none", lease_reads=True)) as nodes:
         spread(nodes.begin(3).any)
         ask(nodes_at(nodes.any.address), "balance", True, None)
         eventually(nodes.leaders_are_as_mapped)

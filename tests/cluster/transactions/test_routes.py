@@ -40,7 +40,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Nearby]]:
     folder, started = tmp_path_factory.mktemp("nodes"), list[Nearby]()
     with ExitStack() as stack:
         for number in (1, 2, 3):
-            started.append(Nearby(folder / str(number), started[0].address if started else None))
+            started.append(Nearby(folder / str(number), started[0].address if started else None, lease_reads=True))
             stack.callback(started[-1].close)
         eventually(lambda: are_equal(started[0], 3))
         spread(started[0])

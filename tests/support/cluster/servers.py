@@ -74,14 +74,22 @@ class Nearby:
     """A node in this process."""
 
     def __init__(
-        self, folder: Path, join: str | None = None, listener: socket.socket | None = None, **options: Any
+        self,
+        folder: Path,
+        join: str | None = None,
+        listener: socket.socket | None = None,
+        *,
+        lease_reads: bool = False,
+        **options: Any,
     ) -> None:
         """`listener`: another one's, to be found where that was."""
         self._listener, self._peer = listener or listen("127.0.0.1", 0), reserve("127.0.0.1")
         self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
         try:
             addresses = Addresses(f"127.0.0.1:{self._peer.getsockname()[1]}", self.address, "http://none")
-            self.host = DatabaseHost(folder, Options(**options), addresses, folder, join, listener=self._listener)
+            self.host = DatabaseHost(
+                folder, Options(**options), addresses, folder, join, listener=self._listener, lease_reads=lease_reads
+            )
         except BaseException:
             self._close_sockets()
             raise

@@ -29,11 +29,11 @@ HERE = "(SELECT node FROM pg_stat_activity WHERE pid = pg_backend_pid())"
 
 
 @contextmanager
-def sharded_nodes(folder: Path) -> Iterator[list[Nearby]]:
+def sharded_nodes(folder: Path, *, lease_reads: bool = False) -> Iterator[list[Nearby]]:
     with ExitStack() as stack:
         nodes: list[Nearby] = []
         for number in (1, 2, 3):
-            nodes.append(Nearby(folder / str(number), nodes[0].address if nodes else None))
+            nodes.append(Nearby(folder / str(number), nodes[0].address if nodes else None, lease_reads=lease_reads))
             stack.callback(nodes[-1].close)
         eventually(lambda: are_equal(nodes[0], 3))
         spread(nodes[0])
