@@ -30,7 +30,7 @@ alter domain posint set default 7;
 insert into d1(id) values (3) returning p;
 drop domain posint;
 alter domain posint rename to positive;
-alter domain positive owner to judge;
+alter domain positive owner to current_user;
 comment on domain positive is 'x';
 create table d2 (like d1);
 insert into d2 values (1, -1);

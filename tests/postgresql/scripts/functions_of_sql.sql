@@ -67,7 +67,7 @@ drop function if exists add(int, int);
 drop function add(int, int);
 drop function s.f;
 comment on function norm(text) is 'x';
-alter function norm(text) owner to judge;
+alter function norm(text) owner to current_user;
 create function random_pick(x double precision) returns double precision language sql as 'select x - x';
 select random_pick(random());
 create function deep(n int) returns int language sql as 'select 1';

@@ -40,7 +40,7 @@ CASES = [
     ("double precision", pa.array(["1e-400"]), False),
     ("double precision", pa.array(["nan", "-inf"]), False),
     ("numeric(15,2)", pa.array(["1.5", "-0.01", "0", "9999999999999.99"]), True),
-    ("numeric(15,2)", pa.array(["1.005"]), True),
+    ("numeric(15,2)", pa.array(["1.005"]), False),
     ("numeric(4,2)", pa.array(["100"]), False),
     ("numeric(38,5)", pa.array(["9" * 33 + ".99999", "-10000000000000", "9999999999999.99999"]), True),
     ("numeric(10,3)", pa.array([Decimal("1.5"), Decimal("-2.0")]), True),
