@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -123,7 +123,7 @@ class _FrontendOfTransaction:
 
     def __getattr__(self, attribute: str) -> Any:
         transaction, name = self._transaction, self._name
-        member: Callable[..., object] = getattr(transaction._frontend(name), attribute)
+        member = getattr(transaction._frontend(name), attribute)
         if not callable(member):
             return member
 

@@ -66,11 +66,12 @@ class ThreadSession:
     """The session of one thread, opened at its first use. It is closed when the thread has ended and no transaction
     has borrowed it, which releases its locks without a wait for the garbage collector."""
 
-    __slots__ = ("_session", "_spare", "is_lent", "sessions", "sql")
+    __slots__ = ("_session", "_spare", "block_count", "is_lent", "sessions", "sql")
 
     def __init__(self, sessions: Sessions, session: Session | None = None) -> None:
         self.sessions, self._session = sessions, session
         self.is_lent = False
+        self.block_count = 0  # of the open blocks that it has entered, in any context
         self._spare: ThreadSession | None = None
         self.sql: Callable[..., Result] | None = None  # cached while every call of the thread runs in the session
 
@@ -96,7 +97,7 @@ class ThreadSession:
         """Returns what runs a text in current()."""
         session = self.current()
         execute: Callable[..., Result] = session.frontend("sql").execute_stored
-        if session is self._session and not self.is_lent:
+        if session is self._session and not self.block_count:
             self.sql = execute
         return execute
 

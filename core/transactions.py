@@ -40,7 +40,8 @@ class Transaction(KeyTransaction, TransactionMethods):
     thread that has begun it."""
 
     _block: Block | None = None
-    _lender: ThreadSession | None = None  # whose session it has borrowed
+    _host: ThreadSession | None = None  # the thread that has entered its block
+    _is_borrower = False  # it has that thread's session
 
     def __init__(
         self,
@@ -108,19 +109,18 @@ class Transaction(KeyTransaction, TransactionMethods):
         try:
             return [] if session is None else session.leave(is_committed)
         finally:
-            if self._block is not None:
+            if self._block is not None and self._host is not None:
                 self._block.end()
-            if self._lender is not None:
-                self._lender.is_lent = False
-            self._block = self._lender = self._origin = self._thread = self._inherited = None
+                self._host.block_count -= 1
+                self._host.is_lent &= not self._is_borrower
+            self._block = self._host = self._origin = self._thread = self._inherited = None
 
     def __enter__(self) -> Self:
         self.core.check_open()
         if self._thread is not None and self._block is None:
-            thread = self._thread()
-            if thread is self._origin and self._session is None and thread.lend():
-                self._lender = thread
-            self._block, thread.sql = Block(thread, self), None
+            thread = self._host = self._thread()
+            self._is_borrower = thread is self._origin and self._session is None and thread.lend()
+            self._block, thread.sql, thread.block_count = Block(thread, self), None, thread.block_count + 1
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
@@ -152,7 +152,7 @@ class Transaction(KeyTransaction, TransactionMethods):
             if (origin := self._origin) is None:
                 raise TransactionClosed
             self.holder.thread = get_ident()
-            self.use(origin.sessions.open(self._inherited) if self._lender is None else self._lender.session)
+            self.use(origin.session if self._is_borrower else origin.sessions.open(self._inherited))
         assert self._session is not None
         return self._session
 

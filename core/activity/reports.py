@@ -72,7 +72,7 @@ def _session(backend: Backend) -> SessionReport | None:
     """Returns the report of a session, or None if it has no client, does nothing and holds nothing. Such a session may
     only be waiting for the garbage collector."""
     sessions, running, last = backend.sessions, backend.statement, backend.last
-    is_inside = any(session.in_transaction and not session.transaction_state.has_ended for session in sessions)
+    is_inside = any(session.in_transaction for session in sessions)
     is_present = backend.is_connected and not backend.is_away
     if not sessions or not (is_present or running or is_inside or sessions[0].advisory_holder.holds_any):
         return None

@@ -365,7 +365,6 @@ class Collection:
         """A change stream, as in PyMongo: the changes that are committed from now on, or after a token."""
         refuse_collation("watch", collation)
         core = self._runner.session(None)
-        core.transaction_state.require_open()
         table = find(core, core.catalog, self.name)
         return ChangeStream(
             core,

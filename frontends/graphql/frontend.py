@@ -247,8 +247,6 @@ class GraphqlSession:
         """Runs an operation as execute() does, or begins a subscription, which has a session of its own. Refuses
         mutations if `may_change` is false."""
         session, backend = self.session, self.session.backend
-        if session.transaction_state.is_failed:
-            session.transaction_state.require_open()  # raised, as by Transaction.graphql()
         if backend.statement is not None:
             return self._begin(text, variables, operation_name, extensions, may_change)
         self._text = shown = text if isinstance(text, str) else operation_name or "(a persisted operation)"

@@ -198,6 +198,16 @@ def test_a_request_that_gets_the_thread_of_a_suspended_block_stays_out_of_it(db)
 
 
 @blocking
+def test_a_call_from_outside_does_not_take_later_ones_out_of_a_block(db):
+    txn = db.transaction()
+    seen(txn)  # so it has a session of its own
+    with failing(txn):
+        assert Context().run(seen, db) == "ann ben"
+        db.sql(ADD, [3, "undone"])
+    assert seen(db) == "ann ben"
+
+
+@blocking
 def test_a_block_outlasts_its_thread_and_ends_in_another(db):
     txn = in_thread(lambda: db.transaction().__enter__())
     txn.sql(ADD, [3, "cy"])

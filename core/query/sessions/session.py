@@ -17,7 +17,7 @@ from functools import cache, partial
 from importlib import import_module
 from threading import get_ident
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, Literal, NoReturn, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar
 from weakref import ref
 
 from phantomdb.core import context as statement_context
@@ -42,7 +42,7 @@ from phantomdb.core.query.sessions.routines import SessionRoutines, SettingsOnDe
 from phantomdb.core.query.sessions.runner import RETRY_TIMEOUT_S, StalePlan, StatementRunner
 from phantomdb.core.query.sessions.services import SessionLocks, SessionSequences
 from phantomdb.core.query.sessions.state import OpenDatabase, SessionState
-from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint, run_after_commit
+from phantomdb.core.query.sessions.transaction_state import Savepoint, run_after_commit
 from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.term import LOST
@@ -123,7 +123,6 @@ class Session(SessionState):
 
     def another(self) -> Self:
         """A new session with the same role, settings and search path."""
-        self.transaction_state.require_open()
         session = type(self)(self._database, self.name)
         session.take_identity(self)
         return session
@@ -279,7 +278,7 @@ class Session(SessionState):
         InvalidTransactionState if a transaction is open."""
         state = self.transaction_state
         if state.transaction is not None:
-            self._refuse("there is already a transaction in progress")
+            raise InvalidTransactionState("there is already a transaction in progress")
         if self.commits is not None:
             self.commits.begin()
         settings = self.settings
@@ -295,7 +294,7 @@ class Session(SessionState):
         rows = state.rows or state.current()[1]
         transaction = rows.transaction
         if not state.is_owned:
-            self._refuse("this transaction is committed by the program that opened it")
+            raise InvalidTransactionState("this transaction is committed by the program that opened it")
         if state.is_failed:
             is_lost = state.is_lost
             self.rollback()
@@ -334,15 +333,11 @@ class Session(SessionState):
         if state.transaction is None:
             return
         if not state.is_owned:
-            self._refuse("this transaction is rolled back by the program that opened it")
+            raise InvalidTransactionState("this transaction is rolled back by the program that opened it")
         state.transaction.rollback()
         self._end(False)
         if counts_as != "nothing":
             self.backend.count_transaction(self, counts_as == "commit")
-
-    def _refuse(self, why: str) -> NoReturn:
-        self.transaction_state.require_open()
-        raise InvalidTransactionState(why)
 
     def _open(self, isolation: Isolation, is_optimistic: bool, as_of: int = 0) -> None:
         """Makes a new transaction the open one."""
@@ -501,10 +496,6 @@ class Session(SessionState):
         self.settings.return_to(savepoint.settings)
         self.cursors = {key: cursor for key, cursor in self.cursors.items() if savepoint.cursors.get(key) is cursor}
         state.is_failed = False
-
-    def ended_transaction(self) -> EndedTransaction:
-        """Returns the argument for TransactionState.end_for_good(), which must work on a closed database, too."""
-        return self.engine.shared(EndedTransaction, self.engine.tables)
 
     # ---------------------------------------------------------------- statements
 

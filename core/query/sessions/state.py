@@ -23,7 +23,6 @@ from phantomdb.core._ext.sessions.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.context import WITHOUT_TRANSACTION, Configuration, Sequences, StatementContext
-from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
 from phantomdb.core.query.sessions.settings import Notices, Scope, Settings, SettingsSnapshot, plpgsql_options
@@ -351,8 +350,6 @@ class SessionState(SessionFields):
         if (rows := state.rows) is not None:
             if self.cancellation is None and rows.transaction.is_open:  # no statement is running
                 state.renew(rows)
-            elif state.has_ended:
-                raise TransactionClosed
             return rows.catalog
         catalog = self.permanent_catalog()
         return self.temporary.seen_with(catalog) if self.temporary.are_used else catalog

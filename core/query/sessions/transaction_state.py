@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from phantomdb.core._ext.sessions.session_fields import TransactionFields
 from phantomdb.core.catalog.objects import Sequence
-from phantomdb.core.errors import RetryableConflict, SnapshotTooOld, TransactionClosed
+from phantomdb.core.errors import RetryableConflict, SnapshotTooOld
 from phantomdb.core.errors.statements import (
     InvalidSavepoint,
     InvalidTransactionState,
@@ -66,18 +66,6 @@ def run_after_commit(calls: Iterable[Callable[[], object]]) -> None:
             logging.getLogger("phantomdb.app").exception("a function of after_commit() has failed")
 
 
-class EndedTransaction:
-    """Stands in for the transactions of all sessions that have ended. Their own would keep the memory of its writes
-    until the garbage collector finds the session."""
-
-    def __init__(self, tables: TableStore) -> None:
-        self.transaction = KeyTransaction(tables.store, None, "snapshot")
-        try:
-            self.rows = tables.rows(self.transaction)
-        finally:
-            self.transaction.rollback()
-
-
 class TransactionState(TransactionFields):
     """A session has the same object for all its transactions. `transaction` and `rows` are None between them, and also
     during a statement in autocommit, except while one of its routines runs."""
@@ -90,7 +78,6 @@ class TransactionState(TransactionFields):
         "_tables",
         "_temporary",
         "after_commit",
-        "has_ended",
         "is_autocommit",
         "is_owned",
         "open_reads",
@@ -117,7 +104,6 @@ class TransactionState(TransactionFields):
         self.is_failed = False  # a statement has failed: only a rollback is possible
         self.has_queried = False  # since BEGIN, even if no table was read
         self.is_admins = True  # the session has the admin's role, which need not follow changes of rights
-        self.has_ended = False  # the session was made for one transaction, which is over
         self.open_reads: list[RowTransaction] = []  # an entry for each read that goes on between statements
         self._lost: KeyTransaction | None = None  # the last one that lose() has ended
         self._followed = 0, 0  # the versions of a catalog, and of the newest one whose rights it has
@@ -203,19 +189,7 @@ class TransactionState(TransactionFields):
 
     def refuse(self) -> NoReturn:
         """Raises the error for a statement in a transaction that `is_failed`."""
-        self.require_open()
         raise RetryableConflict(LOST) if self.is_lost else TransactionAborted
-
-    def require_open(self) -> None:
-        """Raises TransactionClosed if the session was made for a transaction that has ended."""
-        if self.has_ended:
-            raise TransactionClosed
-
-    def end_for_good(self, ended: EndedTransaction) -> None:
-        """Makes each further call of a frontend raise TransactionClosed. The session stays in a failed transaction, so
-        the fast paths decline without a test of their own."""
-        self.transaction, self.rows, self.is_owned = ended.transaction, ended.rows, False
-        self.is_failed = self.has_ended = True
 
     # ---------------------------------------------------------------- the snapshot
 

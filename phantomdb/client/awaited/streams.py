@@ -20,8 +20,8 @@ T = TypeVar("T")
 async def _open(feed: Feed[T], pool: Pool) -> None:
     """A subscription that is closed before or during its beginning just ends."""
     if not feed.is_closed:
-        await feed.open(pool)
-        if feed.is_closed:
+        opened = await feed.open(pool)
+        if opened.is_closed:
             feed.close()
 
 

@@ -16,6 +16,7 @@ from phantomdb import dbapi
 from phantomdb.client import dialing
 from phantomdb.client.errors import TransactionLost
 from phantomdb.protocol.questions import ask, nodes_at
+from tests.support.blocks import outside
 from tests.support.cluster.servers import Nearby, eventually, status
 from tests.support.server.relays import GUARD_S, Relay, until
 
@@ -99,7 +100,7 @@ def test_a_leader_that_is_slow_keeps_its_clients(
             txn.sql("SELECT pg_sleep(0.3)")
             relay.flows.clear()
             call = threads.submit(txn.sql, INSERT, [b""])
-            with db.transaction() as other:  # a new connection goes there
+            with outside(db.transaction) as other:  # a new connection goes there
                 other.sql("SELECT 1")
             answers.clear()
             until(lambda: call.done() or sum(answer is not None for answer in answers) >= 3)

@@ -30,6 +30,7 @@ from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core._ext.values.record import RecordCodec
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict, SnapshotClosed
 from phantomdb.core.values import Interval, Kind
+from tests.support.blocks import outside
 from tests.support.tables.values import SCALARS, TEXTS
 
 pytestmark = [pytest.mark.slow, pytest.mark.variants("lowest", "newest")]
@@ -330,7 +331,7 @@ def test_a_transaction_sees_its_own_writes_and_is_validated(store: phantomdb.Dat
         with store.transaction() as txn:
             reader = ArrowReader(txn.kv.scan(PREFIX, PREFIX + b"\xff"), len(PREFIX), KEY, codec, columns, 2)
             assert len(next(reader)) == 2  # the rest counts as read all the same
-            other()
+            outside(other)
             txn.kv.put(b"elsewhere", b"")
 
     run(lambda: store.kv.put(b"zzz", b""))
