@@ -514,9 +514,9 @@ def serve(
         str | None,
         typer.Option(
             metavar="HOST:PORT",
-            help="Become a node of a cluster: the --node-port of one, or of several with commas; or a URL. "
-            "Give one with a key by the environment, which other users cannot read.",
-            envvar="PHANTOMDB_JOIN",
+            help="Become a node of a cluster: the --node-port of one, or of several with commas; or a URL.",
+            envvar="PHANTOMDB_JOIN",  # other users can read a key in the arguments, but not in the environment
+            show_envvar=False,
             show_default=False,
         ),
     ] = None,

@@ -1,18 +1,27 @@
-"""One address for the clients of IPv4 and of IPv6."""
+"""Where a server listens, and whom it joins."""
 
 from __future__ import annotations
 
 import socket
 from pathlib import Path
+from unittest import mock
 
 import httpx
 import pytest
+from typer.testing import CliRunner
 
+from phantomdb.cli.app import app
 from phantomdb.core.roles import Role
-from phantomdb.server import keys
+from phantomdb.server import keys, run
 from tests.support.server.served import serving
 
 pytestmark = [pytest.mark.slow, pytest.mark.heavy]
+
+
+def test_the_environment_names_the_cluster_to_join(tmp_path: Path) -> None:
+    with mock.patch.object(run, "serve") as serve:
+        CliRunner().invoke(app, ["serve", str(tmp_path)], env={"PHANTOMDB_JOIN": "127.0.0.1:1"})
+    assert serve.call_args.kwargs["join"] == "127.0.0.1:1"
 
 
 def test_all_addresses_of_ipv6_include_those_of_ipv4(tmp_path: Path) -> None:
