@@ -7,7 +7,7 @@ import re
 from tests.support.paths import ROOT
 
 DOCS = ROOT / "docs"
-PAGE_WORDS_MAX, BENCHMARKS_WORDS_MAX, RELEASE_WORDS_MAX = 2500, 3000, 1500
+PAGE_WORDS_MAX, BENCHMARKS_WORDS_MAX, HEADLINE_WORDS_MAX = 2500, 3000, 1000
 INTERNALS = "internals/*", "decisions/*", "formats.md"
 GENERATED = [f"reference/{name}.md" for name in ("api", "plugin", "errors", "functions", "options", "protocol")]
 
@@ -22,7 +22,11 @@ def test_pages_for_users_are_short() -> None:
 
 
 def test_the_changelog_of_each_release_is_short() -> None:
+    """Every change that users notice needs its upgrade step, so the steps may fill a page of their own."""
     _, *releases = re.split(r"^(?=## )", (ROOT / "CHANGELOG.md").read_text("utf-8"), flags=re.MULTILINE)
-    words = {release.partition("\n")[0]: len(release.split()) for release in releases}
-    assert "## 0.3.0" in words
-    assert {title: count for title, count in words.items() if count > RELEASE_WORDS_MAX} == {}
+    assert any(release.startswith("## 0.3.0") for release in releases)
+    for release in releases:
+        steps = "".join(re.findall(r"^### Upgrading.*?(?=^### |\Z)", release, flags=re.MULTILINE | re.DOTALL))
+        title, step_words = release.partition("\n")[0], len(steps.split())
+        assert step_words <= PAGE_WORDS_MAX, title
+        assert len(release.split()) - step_words <= HEADLINE_WORDS_MAX, title
