@@ -20,7 +20,7 @@ Message = Any  # protobuf makes the classes at run time
 DATABASE, PARTITIONS, LEASE_S, ROWS = (f"phantomdb-{name}" for name in ("database", "partitions", "lease-s", "rows"))
 COMMIT, ROLLBACK = 1, 2  # ActionEndTransactionRequest.action
 CREATE_MISSING = 1  # TableDefinitionOptions.if_not_exist
-APPEND, REPLACE = 2, 3  # TableDefinitionOptions.if_exists
+FAIL, APPEND, REPLACE = 1, 2, 3  # TableDefinitionOptions.if_exists
 
 _PACKAGE = "arrow.flight.protocol.sql"
 _STATEMENT, _HANDLE = "string query, bytes transaction_id", "bytes prepared_statement_handle"

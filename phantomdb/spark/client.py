@@ -147,14 +147,19 @@ class Transaction:
     def update(self, text: str) -> int:
         return self._put(_command("CommandStatementUpdate", query=text, transaction_id=self.name), pa.schema([]), ())
 
-    def ingest(self, table: tuple[str, str], schema: pa.Schema, batches: Iterable[pa.RecordBatch]) -> int:
+    def ingest(
+        self, table: tuple[str, str], schema: pa.Schema, batches: Iterable[pa.RecordBatch], *, may_exist: bool = True
+    ) -> int:
         """Creates the table if it is missing. All batches are computed first, so a task that fails has sent none."""
         descriptor = _command(
             "CommandStatementIngest",
             schema=table[0],
             table=table[1],
             transaction_id=self.name,
-            table_definition_options={"if_not_exist": flight_sql.CREATE_MISSING, "if_exists": flight_sql.APPEND},
+            table_definition_options={
+                "if_not_exist": flight_sql.CREATE_MISSING,
+                "if_exists": flight_sql.APPEND if may_exist else flight_sql.FAIL,
+            },
         )
         with tempfile.SpooledTemporaryFile(MEMORY_BYTES) as file:
             _spool(file, schema, batches)

@@ -27,6 +27,7 @@ from pyspark.sql.pandas.types import from_arrow_schema, to_arrow_schema
 from pyspark.sql.types import StructType
 
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors.statements import DuplicateTable
 from phantomdb.spark.client import Client
 from phantomdb.spark.filters import condition_of, is_faithful_on_sail, quoted
 
@@ -40,6 +41,7 @@ _OPTIONS = (
     "query",
     "columns",
     "push_filters",
+    "append",
     "partitions",
     "lease_s",
 )
@@ -75,7 +77,10 @@ class PhantomSource(DataSource):
         return Reader(Client.of(self.options, READ_LEASE_S), _source(self.options), _arrow(schema), takes_filters)
 
     def writer(self, schema: StructType, overwrite: bool) -> Writer:
-        return Writer(Client.of(self.options, WRITE_LEASE_S), _table(self.options), _arrow(schema), overwrite)
+        # Spark refuses the modes `error` and `ignore` itself. Sail passes them on as it does `append`.
+        may_exist = overwrite or not _is_sail() or self.options.get("append", "").lower() == "true"
+        client = Client.of(self.options, WRITE_LEASE_S)
+        return Writer(client, _table(self.options), _arrow(schema), overwrite, may_exist=may_exist)
 
 
 class Reader(DataSourceReader):
@@ -120,14 +125,22 @@ class Written(WriterCommitMessage):
 
 
 class Writer(DataSourceArrowWriter):
-    def __init__(self, client: Client, table: tuple[str, str], schema: pa.Schema, overwrite: bool) -> None:
+    def __init__(
+        self, client: Client, table: tuple[str, str], schema: pa.Schema, overwrite: bool, *, may_exist: bool
+    ) -> None:
         self._transaction, self._table, self._schema = client.begin(), table, schema
         try:
-            self._transaction.ingest(table, schema, ())  # creates the table, and checks rights and columns
+            # creates the table, and checks rights and columns
+            self._transaction.ingest(table, schema, (), may_exist=may_exist)
             if overwrite:
                 self._transaction.update(f"TRUNCATE {'.'.join(map(quoted, table))}")
-        except BaseException:
+        except BaseException as error:
             self.abort([])
+            if not may_exist and DuplicateTable.sqlstate in str(error):
+                raise DuplicateTable(
+                    f'table "{table[1]}" already exists, and Sail does not tell whether the mode is "append"; to add '
+                    'rows to it, write .option("append", "true")'
+                ) from None
             raise
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> Written:

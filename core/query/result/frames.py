@@ -15,7 +15,7 @@ import pyarrow.compute as pc
 
 from phantomdb.core.errors.statements import DatatypeMismatch, DatetimeOutOfRange, NumericTooWide
 from phantomdb.core.query.vector.arrow.rows import table_of
-from phantomdb.core.values import Type
+from phantomdb.core.values import Kind, Type
 
 if TYPE_CHECKING:
     import numpy
@@ -36,7 +36,7 @@ def to_pandas(
     *,
     is_native: bool,
 ) -> pandas.DataFrame:
-    """Returns the result as a data frame. `rows` gives the Python values, which are needed only for numerics that Arrow
+    """Returns the result as a data frame. `rows` gives the Python values, which are needed only for those that Arrow
     cannot hold."""
     import pandas
 
@@ -104,6 +104,8 @@ def _of_values(values: Sequence[object], type_: Type, is_native: bool) -> pandas
     try:
         return _series(table_of([""], [type_], [(value,) for value in values], is_for_users=True).column(0), is_native)
     except NumericTooWide:
+        if type_.innermost.kind is not Kind.DECIMAL:
+            return pandas.Series(list(map(_object_array, values)), dtype=object)
         objects = [_object_array(value, float if is_native else Decimal) for value in values]
         return pandas.Series(objects, dtype=float if is_native and type_.element is None else object)
 

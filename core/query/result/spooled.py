@@ -58,11 +58,15 @@ class SpooledRows:
         finds that out, and raises NumericTooWide, of which a stream would pass on only the text."""
         import pyarrow as pa
 
-        from phantomdb.core.query.vector.values import is_open
+        from phantomdb.core.query.vector.arrow.rows import require_finite
+        from phantomdb.core.query.vector.values import is_open, may_be_infinite
 
         schemas = {self._table([]).schema}
         if any(is_open(type_) or type_.innermost.kind is Kind.DECIMAL for type_ in self._types):
             schemas = {table.schema for table in self._tables()} or schemas
+        elif any(map(may_be_infinite, self._types)):
+            for part in self.parts(len(self._rows)):
+                require_finite(self._names, self._types, part)
         if len(schemas) > 1:
             return self.arrow().__arrow_c_stream__(requested_schema)
         batches = (batch for table in self._tables() for batch in table.to_batches())

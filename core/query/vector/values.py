@@ -34,12 +34,17 @@ def arrow_type(type_: Type) -> pa.DataType:
 _DATETIMES = (Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
 
 
-def to_arrow(values: Sequence[Any], type_: Type, *, is_for_users: bool = False) -> pa.Array:
+def may_be_infinite(type_: Type) -> bool:
+    """Whether the type has infinite moments, which Arrow lacks."""
+    return type_.innermost.kind in _DATETIMES
+
+
+def to_arrow(values: Sequence[Any], type_: Type) -> pa.Array:
     """Python values of one type as a column. Raises NumericTooWide for decimals of more than 38 digits, or infinite
-    timestamps; `is_for_users` turns those into the most extreme finite ones instead."""
+    timestamps."""
     import pyarrow as pa
 
-    if not is_for_users and (type_.element or type_).kind in _DATETIMES and arrow_values.have_infinite(values):
+    if may_be_infinite(type_) and arrow_values.have_infinite(values):
         raise NumericTooWide("infinity is not supported by this query: moments must be finite")
     if type_.kind is Kind.DECIMAL and type_.precision is None:
         return pa.array(values, _decimal_type([value for value in values if value is not None]))

@@ -7,7 +7,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 import pyarrow as pa
-import pyarrow.compute
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import NumericTooWide
@@ -19,7 +18,6 @@ if TYPE_CHECKING:
 
 BATCH_BYTES = 2 << 20  # gRPC's clients take 4 MiB by default
 OPEN_NUMERIC = pa.decimal128(38, 18)  # for a numeric without a precision, as in Spark's JDBC source
-_WIDE_DIGITS = 76
 
 
 def schema_of(names: Sequence[str], types: Sequence[Type]) -> pa.Schema:
@@ -66,17 +64,11 @@ def _fitted(column: pa.Array, field: pa.Field) -> pa.Array:
     if column.type == field.type:
         return column
     try:
-        if field.type == OPEN_NUMERIC and column.type.scale > OPEN_NUMERIC.scale:
-            column = pyarrow.compute.round(
-                column.cast(pa.decimal256(_WIDE_DIGITS, column.type.scale)),
-                OPEN_NUMERIC.scale,
-                round_mode="half_towards_infinity",
-            )
-        return column.cast(field.type)
+        return column.cast(field.type)  # which drops no digit but zeros
     except pa.ArrowInvalid:
         raise NumericTooWide(
-            f'a value of "{field.name}" does not fit {field.type}: cast the column to a numeric with '
-            "a precision, or to text"
+            f'a value of "{field.name}" does not fit {field.type}: round it, or cast the column to a numeric with '
+            "a precision, to double precision or to text"
         ) from None
 
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 from phantomdb.core.catalog.codec import decode, encode
-from phantomdb.core.errors.statements import DatetimeOutOfRange
+from phantomdb.core.errors.statements import DatetimeOutOfRange, NumericTooWide
 from phantomdb.core.plans import plan
 from phantomdb.core.values import DATE
 from phantomdb.core.values.infinite import infinite
@@ -53,7 +53,27 @@ def test_infinities_are_stored_and_read_back(sql: SqlSession) -> None:
     assert sql.execute("SELECT count(*) FROM price WHERE until = ? AND at = ?", [until, at]).scalar() == 4
     sums = sql.execute("SELECT until, sum(price.id) FROM price, generate_series(1, 9000) GROUP BY until").fetchall()
     assert sums == [(until, 135000)]
-    assert sql.execute("SELECT until FROM price").arrow().to_pylist()[0] == {"until": datetime.date.max}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("count", [1, 30_000])
+@pytest.mark.parametrize(
+    "value", ["t::date", "('-' || t)::timestamp", "ARRAY[t::timestamptz]", "ARRAY[ARRAY[t::date, NULL]]"]
+)
+def test_arrow_refuses_an_infinity_and_pandas_keeps_it(sql: SqlSession, tmp_path, value: str, count: int) -> None:
+    sql.execute("CREATE TABLE word AS SELECT 'infinity' AS t FROM generate_series(1, ?)", [count])
+    query = f"SELECT {value} AS until FROM word"
+    for convert in (sql.execute(query).arrow, sql.execute(query).polars):
+        with pytest.raises(NumericTooWide, match='column "until" has an infinite'):
+            convert()
+    for kind in ("parquet", "arrow"):
+        with pytest.raises(NumericTooWide, match='column "until" has an infinite'):
+            sql.execute(f"COPY ({query}) TO '{tmp_path}/out.{kind}' (FORMAT {kind})")
+    for native in (False, True):
+        found = sql.execute(query).pandas(native=native)["until"][0]
+        while hasattr(found, "shape"):
+            found = found[0]
+        assert str(found).lstrip("-") == "infinity"
 
 
 def test_subclasses_of_datetime_are_taken_as_finite(sql: SqlSession) -> None:

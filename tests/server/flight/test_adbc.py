@@ -52,15 +52,22 @@ def test_values_of_each_type_are_inserted_and_selected_unchanged(server: Server)
         assert cursor.adbc_execute_schema("SELECT i, n FROM every").types == [pa.int32(), pa.decimal128(9, 2)]
 
 
-def test_numerics_without_a_precision_are_rounded_or_refused(server: Server) -> None:
+def test_numerics_without_a_precision_are_exact_or_refused(server: Server) -> None:
     server.db.sql(
         "CREATE TABLE free (id integer PRIMARY KEY, n numeric); "
         "INSERT INTO free VALUES (1, 0.66666666666666666666), (2, 1e25)"
     )
     with adbc(server.flight, server.keys["reader"]) as (_, cursor):
-        assert cursor.execute("SELECT n FROM free WHERE id = 1").fetchall() == [(Decimal("0.666666666666666667"),)]
-        with pytest.raises(Exception, match="cast the column"):
-            cursor.execute("SELECT n FROM free WHERE id = 2").fetchall()
+        found = cursor.execute("SELECT round(n, 18), n - n + 0.5 FROM free WHERE id = 1").fetchall()
+        assert found == [(Decimal("0.666666666666666667"), Decimal("0.5"))]
+        for query in ("n FROM free WHERE id = 1", "n FROM free WHERE id = 2", "1 / 3.0", "ARRAY[1 / 3.0]"):
+            with pytest.raises(Exception, match="numeric_too_wide"):
+                cursor.execute(f"SELECT {query}").fetchall()
+
+
+def test_an_infinite_date_is_refused(server: Server) -> None:
+    with adbc(server.flight, server.keys["reader"]) as (_, cursor), pytest.raises(Exception, match="infinite date"):
+        cursor.execute("SELECT date 'infinity'").fetchall()
 
 
 def test_many_rows_of_parameters_are_all_or_nothing(server: Server) -> None:

@@ -48,8 +48,8 @@ def read(spark: SparkSession, **options: str) -> Any:
     return spark.read.format("phantomdb").options(url=URL, password=KEY, partitions="3", **options)
 
 
-def write(frame: Any, mode: str, table: str) -> None:
-    frame.write.format("phantomdb").options(url=URL, password=KEY).mode(mode).save(table)
+def write(frame: Any, mode: str, table: str, **options: str) -> None:
+    frame.write.format("phantomdb").options(url=URL, password=KEY, **options).mode(mode).save(table)
 
 
 def check(spark: SparkSession) -> None:
@@ -83,9 +83,12 @@ def check(spark: SparkSession) -> None:
     (row,) = read(spark).load('public."Every"').withColumn("z", functions.unix_seconds("z")).collect()
     assert row == ("ä", Decimal("1.50"), [1], "1 day", datetime.datetime(2020, 1, 1), 1577836800), row
 
-    write(spark.range(0, 90, 1, 3), "append", "numbers")
+    for mode in ("error", "ignore", None):
+        with pytest.raises(Exception, match='option."append"' if ENGINE == "sail" else "(?i)mode"):
+            write(spark.range(0, 90, 1, 3), mode, "numbers")
+    write(spark.range(0, 90, 1, 3), "append", "numbers", append="true")
     with pytest.raises(Exception, match="duplicate key"):
-        write(spark.range(89, 200, 1, 3), "append", "numbers")
+        write(spark.range(89, 200, 1, 3), "append", "numbers", append="true")
     assert read(spark).load("numbers").count() == 90
     write(read(spark).load("numbers").filter("id >= 80"), "overwrite", "numbers")
 

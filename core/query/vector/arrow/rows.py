@@ -25,7 +25,11 @@ def table_of(
     arrays = []
     for name, column, type_ in zip(names, columns, types, strict=True):
         try:
-            arrays.append(to_arrow(column, type_, is_for_users=is_for_users))
+            arrays.append(to_arrow(column, type_))
+        except NumericTooWide:
+            if is_for_users:
+                require_finite(names, types, rows)
+            raise
         except pa.ArrowInvalid:
             if not is_for_users or (type_.element or type_).kind is not Kind.DECIMAL:
                 raise
@@ -33,6 +37,19 @@ def table_of(
     if is_for_users:
         arrays = [for_users(array, type_) for array, type_ in zip(arrays, types, strict=True)]
     return pa.Table.from_arrays(arrays, list(names))
+
+
+def require_finite(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[object]]) -> None:
+    """Raises NumericTooWide, with advice for users, if a date or timestamp is infinite."""
+    from phantomdb.core.query.vector.arrow.values import have_infinite
+    from phantomdb.core.query.vector.values import may_be_infinite
+
+    for position, (name, type_) in enumerate(zip(names, types, strict=True)):
+        if may_be_infinite(type_) and have_infinite([row[position] for row in rows]):
+            raise NumericTooWide(
+                f'column "{name}" has an infinite {type_.innermost}, which Arrow cannot hold: cast it to text, or '
+                "replace those values, as by nullif(..., 'infinity')"
+            ) from None
 
 
 def scanned_table(types: Sequence[Type], rows: Sequence[Sequence[Any]], scaled: Sequence[int] = ()) -> pa.Table:
