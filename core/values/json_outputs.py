@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from contextlib import suppress
 from decimal import Decimal
 from functools import partial
 from typing import Any
@@ -45,6 +46,24 @@ def encode(value: object) -> bytes:
     """The JSON text of converted values, and of any containers around them."""
     require_room_to_encode(value)
     return _ENCODER.encode(value)
+
+
+def encode_document(document: object) -> bytes:
+    """encode() for a document that nothing has converted. NaN and infinity are strings, as in SQL's JSON."""
+    with suppress(ValueError):  # for a decimal that is not finite
+        if b"null" not in (text := encode(document)):  # which msgspec writes for such a float
+            return text
+    return encode(_spelled_out(document))
+
+
+def _spelled_out(value: Any) -> object:
+    if (class_ := type(value)) is dict:
+        return {name: _spelled_out(item) for name, item in value.items()}
+    if class_ is list or class_ is tuple:
+        return list(map(_spelled_out, value))
+    if class_ is float and not math.isfinite(value):
+        return write_float(value)
+    return str(value) if class_ is Decimal and not value.is_finite() else value
 
 
 def json_converter(type_: Type, *, for_javascript: bool = False) -> Converter | None:

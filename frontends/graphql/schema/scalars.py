@@ -13,7 +13,7 @@
     timestamptz         DateTime        "2013-01-31T10:15:00+00:00"
     interval            Duration        "P1Y2M3DT4H5M6S"
     uuid                UUID            "6ba7b810-9dad-11d1-80b4-00c04fd430c8"
-    jsonb, any          JSON            any value
+    jsonb, any          JSON            any value                NaN and infinity are strings
     an ObjectId         ObjectId        "507f1f77bcf86cd799439011"
     an array            a list
 
@@ -74,7 +74,7 @@ from phantomdb.core.values import (
 )
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.json import write_json
-from phantomdb.core.values.json_outputs import encode
+from phantomdb.core.values.json_outputs import encode_document
 from phantomdb.frontends.graphql.library import scalar_type
 
 
@@ -154,7 +154,7 @@ def _duration(value: Interval) -> str:
 
 def _document(value: object) -> str:
     try:
-        return encode(value).decode()
+        return encode_document(value).decode()
     except OverflowError:  # an integer of more than 64 bits
         return write_json(value)
 

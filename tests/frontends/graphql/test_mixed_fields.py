@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from datetime import datetime
+from decimal import Decimal
 from uuid import UUID
 
 import pytest
@@ -45,3 +46,12 @@ def test_an_integer_that_a_float_would_round_is_an_error_of_its_field() -> None:
         result = db.graphql("{ item { x } }")
     assert result.data == {"item": [{"x": 1.5}, {"x": None}, {"x": 2.0}]}
     assert [error["path"] for error in result.errors] == [["item", 1, "x"]]
+
+
+def test_numbers_that_are_not_finite_are_strings_in_json() -> None:
+    odd = {"nan": float("nan"), "more": [float("inf"), None, {"least": float("-inf")}], "half": 0.5}
+    with phantomdb.open(":memory:") as db:
+        db.collection("c").insert_many([{"_id": 1, "v": odd}, {"_id": 2, "v": [Decimal("NaN")]}])
+        response = db.graphql("{ c { v } }")
+    spelled = {"nan": "NaN", "more": ["Infinity", None, {"least": "-Infinity"}], "half": 0.5}
+    assert not response.errors and response.data == {"c": [{"v": spelled}, {"v": ["NaN"]}]}
