@@ -24,7 +24,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionKeyS
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import ColumnStatistics, Index, Table
 from phantomdb.core.indexes.access import ENTRY_COST, START_COST, Access, Statistics
-from phantomdb.core.indexes.keys import ByteRange
+from phantomdb.core.indexes.keys import ByteRange, OrderedKeys
 from phantomdb.core.indexes.layout import IndexLayout as EntryLayout
 from phantomdb.core.indexes.selectivity import fraction_of
 from phantomdb.core.indexes.terms import Choice, KeyTerm
@@ -35,6 +35,7 @@ from phantomdb.core.values import ANY
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
+from phantomdb.frontends.document.indexes.ties import Ties
 from phantomdb.frontends.document.scores import TEXT_SCORE, is_meta, not_available
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.storage.tables import DocumentTable
@@ -62,6 +63,7 @@ class AccessPath(Struct):
     ranges: list[ByteRange] = field(default_factory=list)
     is_reverse: bool = False
     is_sorted: bool = False  # documents come in the requested order
+    ties: Ties | None = None  # but only for the first field of the sort, until this has put them in order
     may_repeat: bool = False  # a document may come more than once
     planned: Access | None = None  # None: a scan of everything
     parts: Sequence[AccessPath] = ()  # instead of all this: each gives some documents
@@ -163,6 +165,8 @@ def _under_collation(
     for index, as_plain in table.collated_indexes(filter_.locale):
         if as_plain.covers(as_plain.table.indexes[0], keyed) and (hint is None or _is_hinted(table, index, hint)):
             found.append(_single(core, as_plain, keyed, sort, limit, index, statistics))
+    for path, _, _ in found:
+        path.ties = path.ties and replace(path.ties, has_unordered=None)
     if found and hint is not None:
         return found[0][0]
     plain = choose(core, table, replace(filter_, locale=""), (), 0, hint, statistics)
@@ -205,7 +209,7 @@ def _single(
         choices = _choices(table, filter_, sort, limit, hint, statistics)
         if shape is not None:
             table.shapes.put(shape, (statistics, choices))
-    access_paths = [_access_path(core, table, choice, filter_.conjuncts, bool(sort)) for choice in choices]
+    access_paths = [_access_path(core, table, choice, filter_.conjuncts, sort) for choice in choices]
     if len(access_paths) == 1 and not filter_.choices and filter_.tree != TRUE:
         return access_paths[0], 0.0, most  # the cost is not needed
     counts = [
@@ -362,9 +366,9 @@ def _direction(table: DocumentTable, access: Access, sort: Sort) -> bool | None:
 
 
 def _access_path(
-    core: TransactionCore, table: DocumentTable, choice: _Candidate, conjuncts: Sequence[Conjunct], is_sorted: bool
+    core: TransactionCore, table: DocumentTable, choice: _Candidate, conjuncts: Sequence[Conjunct], sort: Sort
 ) -> AccessPath:
-    access, layout = choice.access, table.layout
+    access, layout, is_sorted = choice.access, table.layout, bool(sort)
     if access.choices:
         access = replace(access, equal=[_as_long(value, conjuncts) for value in access.equal])
     index = None if access.index is None else layout.index(access.index.id)
@@ -410,6 +414,8 @@ def _access_path(
         unordered = table.unordered_ranges(keys, equal) if has_any_class else ()
         if len(ranges) > count or any(_has_keys(core, within) for within in unordered):
             access_path.is_sorted = access_path.is_reverse = False
+    if access_path.is_sorted and len(sort) > 1 and table.table.is_flexible:
+        access_path.ties = _ties(core, table, access, keys, sort)
     if ranges is None or count > MAX_RANGES:  # a value does not fit the column
         access_path = AccessPath()
         ranges = [layout.range()]
@@ -419,6 +425,15 @@ def _access_path(
     if access_path.index is not None and len(ranges) > 1:  # an update may move a document into a later range
         access_path.may_repeat = True
     return access_path
+
+
+def _ties(core: TransactionCore, table: DocumentTable, access: Access, keys: OrderedKeys, sort: Sort) -> Ties | None:
+    def has_unordered(values: Sequence[object]) -> bool:
+        return any(_has_keys(core, within) for within in table.unordered_ranges(keys, [[value] for value in values]))
+
+    fixed = [path for path, _ in table.stored_keys(access.index)[: len(access.equal)]]
+    wanted = [item for item in sort if item[0] not in fixed]
+    return Ties(fixed, wanted, has_unordered) if len(wanted) > 1 else None
 
 
 def _has_keys(core: TransactionCore, within: ByteRange) -> bool:

@@ -67,14 +67,18 @@ class FirstOfGroups(Struct):
         return replace(access, is_reverse=access.is_reverse != self.is_last)
 
     def read(self, documents: Documents, filter_: Filter, access: AccessPath) -> Iterator[Match] | None:
-        """Reads the first match of each group. None if one key in the index stands for several values."""
+        """Reads the first match of each group. None if one key in the index stands for several values, or if the
+        index has another order within a group."""
         assert isinstance(documents, PlainDocuments) and access.index is not None and access.planned is not None
         count, matches = len(access.planned.equal), list[Match]()
         documents.first_batch = 1
         for values, entries in access.index.skip_scan(documents.core, access.ranges[0], access.is_reverse, count + 1):
             if not _is_exact(values[-1]):
                 return None
-            matches += itertools.islice(documents.read(replace(access, ranges=[entries]), filter_), 1)
+            for match in itertools.islice(documents.read(replace(access, ranges=[entries]), filter_), 1):
+                if access.ties is not None and not access.ties.is_in_place(match.document):
+                    return None
+                matches.append(match)
         return iter(matches)
 
     def stage(self, documents: Documents, access: AccessPath) -> Document:

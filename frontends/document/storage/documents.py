@@ -123,7 +123,8 @@ class Documents:
         access = self.access_path(filter_, sort, limit, hint)
         if not sort or access.is_sorted:
             self.first_batch = min(limit or FIRST_BATCH, FIRST_BATCH)
-            return self.read(access, filter_)
+            matches = self.read(access, filter_)
+            return matches if access.ties is None else access.ties.in_order(self, matches)
         key = compile_sort_key(self.table.operands.sort(sort))
         wanted = [path.partition(".")[0] for path, _ in sort]
         return self.sorted(self.read(access, filter_, wanted), lambda match: key(match.document), limit)
@@ -547,7 +548,7 @@ class PlainDocuments(Documents):
         if filter_.text is not None:
             return None
         access = self.access_path(filter_, sort, skip + limit if limit else 0, hint)
-        if access.parts or (sort and not access.is_sorted):
+        if access.parts or access.ties or (sort and not access.is_sorted):
             return None
         return self._documents(self.scan(access, filter_), skip, limit)
 

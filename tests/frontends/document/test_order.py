@@ -229,6 +229,30 @@ def test_an_index_does_not_change_the_order_of_a_sort(odd: list[object]) -> None
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("count", [3, 30])
+@pytest.mark.parametrize("before", [["a"], ["a", "b"]])
+@pytest.mark.parametrize("collation", [{}, {"collation": {"locale": "en", "strength": 2}}])
+@pytest.mark.parametrize("odd", [[float("nan")], [MinKey(), None], [{"year": 1, "day": 2}, {"year": 2, "day": 1}]])
+def test_an_index_does_not_change_the_order_of_later_fields(odd, collation, before, count) -> None:
+    def answers(sign, **hint):
+        sort = [(name, sign) for name in (*before, "x")]
+        group = {"$group": {"_id": "$a", "first": {"$first": "$_id"}, "b": {"$first": "$b"}}}
+        found = [
+            list(items.find(where, sort=sort, limit=99, **collation, **hint)) for where in ({}, {"a": {"$gt": ""}})
+        ]
+        firsts = {one["_id"]: one["first"] for one in items.aggregate([{"$sort": dict(sort)}, group])}
+        return [[item["_id"] for item in each] for each in found], firsts
+
+    with phantomdb.open(":memory:") as db:
+        items = db.collection("item")
+        values = [(a, x) for a in (None, 1, "p", "q") for x in (*(odd if a != 1 else ()), *range(count))]
+        items.insert_many([{"_id": at, "a": a, "b": "b", "x": x} for at, (a, x) in enumerate(values)])
+        wanted = [answers(sign) for sign in (1, -1)]
+        name = items.create_index([(name, 1) for name in (*before, "x")], **collation)
+        assert [answers(sign, hint=name) for sign in (1, -1)] == wanted
+
+
+@pytest.mark.slow
 def test_an_index_finds_the_numbers_between_a_float_and_its_shortest_digits() -> None:
     numbers = [2.0**60, 2**60, 2**60 + 1, 1152921504606847000, Decimal128(str(2**60)), 0.1, 2.0**-30]
     numbers += map(Decimal128, ["0.1", "0.10000000000000000001", "9.31322574615478515625E-10"])
