@@ -6,7 +6,7 @@ replication slot does in PostgreSQL. It belongs to the role that has created it,
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ID_BYTES, consumer_range
-from phantomdb.core.catalog.objects import RoleDefinition
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, RoleDefinition
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.errors.statements import (
     AlreadyAcknowledged,
@@ -56,6 +56,7 @@ def create(
     name: str,
     since: int | None = None,
     tables: Iterable[str] | None = None,
+    subscribed: tuple[str, ...] | None = (),
 ) -> int:
     """Returns the position of the consumer. If there is none, it is created at `since`, or at the transaction's
     snapshot, and follows the `tables`. Raises FeedLost if the feed does not reach back to `since`."""
@@ -79,19 +80,54 @@ def create(
             KeySpace(store.engine, PREFIX).snapshot_at(since).close()
         except SnapshotTooOld:
             raise FeedLost from None
-    keys.put(key, encode(Consumer(since, _owner(session, rows), _plain_names(tables))))
+    keys.put(key, encode(Consumer(since, _owner(session, rows), _plain_names(tables), subscribed)))
     _tell_writers(session, rows)
     return since
 
 
-def follow(session: SessionState, rows: RowTransaction, name: str, tables: Iterable[str] | None) -> None:
+def follow(session: SessionState, rows: RowTransaction, name: str, tables: Collection[str] | None) -> None:
     """Adds to the tables of a consumer, whose writers then record the order of their changes. A consumer that has
-    followed any table, as after pg_create_consumer(), follows only these from now on."""
+    followed any table, as after pg_create_consumer(), follows only these from now on. Raises InvalidParameterValue if
+    they leave out one that an earlier subscription has named."""
     key, consumer = _existing(session, rows, name)
+    require_all_named(name, consumer, named := subscribed_names(tables))
     names = _plain_names(None if tables is None else [*tables, *(consumer.tables or ())])
-    if names != consumer.tables:
-        _keys_to_write(session, rows).put(key, encode(replace(consumer, tables=names)))
+    if (new := replace(consumer, tables=names, subscribed=named)) != consumer:
+        _keys_to_write(session, rows).put(key, encode(new))
         _tell_writers(session, rows)
+
+
+def unfollow_others(session: SessionState, rows: RowTransaction, name: str, tables: Iterable[str] | None) -> list[str]:
+    """Lets subscriptions name only these tables, for a caller that alone uses the consumer. Returns the others."""
+    key, consumer = _existing(session, rows, name)
+    if others := _left_out(consumer, named := subscribed_names(tables)):
+        _keys_to_write(session, rows).put(key, encode(replace(consumer, subscribed=named)))
+    return others
+
+
+def subscribed_names(tables: Iterable[str] | None) -> tuple[str, ...] | None:
+    """The tables of a subscription as Consumer.subscribed has them."""
+    return None if tables is None else tuple(sorted({name.removeprefix(f"{DEFAULT_SCHEMA}.") for name in tables}))
+
+
+def require_all_named(name: str, consumer: Consumer, named: tuple[str, ...] | None) -> None:
+    """There is one position for all tables, so a subscription would acknowledge the changes of those that it leaves
+    out. Raises InvalidParameterValue."""
+    if others := _left_out(consumer, named):
+        raise InvalidParameterValue(
+            f'consumer "{name}" also follows {", ".join(others)}, whose changes this subscription would skip; name '
+            "them too, or use another consumer, which `since` can begin at this one's position in pg_consumers"
+        )
+
+
+def _left_out(consumer: Consumer, named: tuple[str, ...] | None) -> list[str]:
+    if named is None:
+        return []
+    return ["all other tables"] if consumer.subscribed is None else sorted({*consumer.subscribed} - {*named})
+
+
+def key_of(session: SessionState, rows: RowTransaction, name: str) -> bytes:
+    return _find(session, rows, name)[0]
 
 
 def _plain_names(tables: Iterable[str] | None) -> tuple[str, ...] | None:

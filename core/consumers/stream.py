@@ -8,11 +8,13 @@ from contextlib import closing, contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Generic, TypeVar
 
+from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.consumers import positions
 from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
 from phantomdb.core.consumers.tables import NamedTables
 from phantomdb.core.errors import ConsumerLost, DiskFull, FeedLost, ReadOnlyDatabase, SnapshotTooOld
 from phantomdb.core.errors.statements import ReadOnlyTransaction
+from phantomdb.core.storage.consumers import PREFIX, decode
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.tables.changes import RowBatch, RowChange, converted
 from phantomdb.core.tables.subscription import Subscription
@@ -44,8 +46,12 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
         super().__init__(hub.catch_up, timeout_s)
         self._name, self._source, self._full_disk_due_s = name, source, 0.0
         self._session = session.another()  # outside the caller's transaction
+        tables = None if tables is None else list(tables)
+        self._named = positions.subscribed_names(tables)
         try:
-            self._open(None if tables is None else list(tables), since)
+            self._key = self._session.run_statement(partial(positions.key_of, self._session, name=name), writes=False)
+            self._open(tables, since)
+            self._opened_ts = session.engine.store.now()
         except BaseException:
             self._session.close()
             raise
@@ -66,7 +72,9 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
                 return
             start = session.engine.store.now() if since is None else since
             self._begin(tables, start)
-            create = partial(positions.create, session, name=self._name, since=start, tables=tables)
+            create = partial(
+                positions.create, session, name=self._name, since=start, tables=tables, subscribed=self._named
+            )
             with self._closing_on_error():
                 if session.run_statement(create) == start:
                     return
@@ -121,9 +129,25 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
             if self._changes.is_closed or not self._should_move_to(reached_ts):
                 return None
             batch = RowBatch(reached_ts, ())
+        self._require_all_named(batch.timestamp)
         self._delivered_ts = batch.timestamp
         changes = converted(batch, self._form).changes
         return ConsumerBatch(batch.timestamp, changes, self._name, self._session.name, self._source)
+
+    def _require_all_named(self, timestamp: int) -> None:
+        """Ends the stream if a later subscription has added tables to the consumer before this commit."""
+        if self._named is None or timestamp <= self._opened_ts:
+            return
+        try:
+            with KeySpace(self._session.engine.store.engine, PREFIX).snapshot_at(timestamp) as snapshot:
+                stored = snapshot.get(self._key)
+            if stored is not None:
+                positions.require_all_named(self._name, decode(stored), self._named)
+        except SnapshotTooOld:  # the consumer has passed this commit or is lost, so nothing can acknowledge it
+            pass
+        except BaseException:  # the batch is taken
+            self.close()
+            raise
 
     def _should_move_to(self, reached_ts: int) -> bool:
         """Whether a batch without changes is due. On a full disk no later commit comes until the consumer has passed

@@ -37,6 +37,7 @@ class Consumer(msgspec.Struct, frozen=True, omit_defaults=True):
     position: int  # it has acknowledged all commits up to this timestamp; 0: it is lost
     owner: int | str  # the id of a role of CREATE ROLE, or the name of a built-in one
     tables: tuple[str, ...] | None = None  # all names that it has followed, without their schemas; None: any table
+    subscribed: tuple[str, ...] | None = ()  # what each subscription must name; None: all tables
 
 
 encode = msgspec.json.encode

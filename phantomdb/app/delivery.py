@@ -216,7 +216,10 @@ class _Delivery:
                 return
         # A node that has just begun to lead may have taken writes before this thread has noticed.
         self.prepare(session, 0 if self._was_prepared else self._term.first_ts)
-        with session.changes(self._handler.tables, consumer=self._handler.name) as batches:
+        name, tables = self._handler.name, self._handler.tables
+        if others := session.run_statement(partial(positions.unfollow_others, session, name=name, tables=tables)):
+            log.warning("the handler %s no longer follows %s, whose changes it now skips", name, ", ".join(others))
+        with session.changes(tables, consumer=name) as batches:
             batches._form = stored_rows
             while not self._is_over and not batches.is_closed:
                 if (batch := batches.next(POLL_S)) is None:

@@ -236,3 +236,15 @@ def test_the_settings_of_a_handler_end_with_its_call() -> None:
     with phantomdb.open(":memory:", app=app) as db:
         db.sql(f"CREATE ROLE clerk; {SCHEMA}; INSERT INTO item VALUES (1, 'a'), (2, 'b')")
         assert seen(db, 2) == [db.sql("SELECT current_user").scalar()] * 2
+
+
+def test_a_new_release_may_change_the_tables_of_a_handler(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    with phantomdb.open(tmp_path / "db") as db:
+        db.sql(f"{SCHEMA}; CREATE TABLE other (LIKE item)")
+    for count, table in enumerate(["item", "other", "item"], 1):
+        app = phantomdb.App()
+        app.on_change(table, name="copy")(lambda c, change: c.sql("INSERT INTO seen (name) VALUES (?)", [change.table]))
+        with phantomdb.open(tmp_path / "db", app=app) as db:
+            db.sql(f"INSERT INTO {table} VALUES (?)", [count])
+            assert seen(db, count)[-1] == table
+    assert "the handler copy no longer follows other" in caplog.text

@@ -427,3 +427,24 @@ def test_the_stored_sample_has_its_consumers_and_their_changes(tmp_path: Path) -
         db.compact()
         assert db.sql("SELECT name, owner FROM pg_consumers").fetchall() == [("audit", "clerk"), ("mailer", "admin")]
         assert pending(db) == [((1, "cup"), (1, "mug"))]
+
+
+@pytest.mark.parametrize("first", [["other"], ["item", "other"], ["shop.item"], None])
+def test_a_subscription_cannot_skip_the_tables_of_another(db: phantomdb.Database, first: list[str] | None) -> None:
+    db.sql("CREATE SCHEMA shop; CREATE TABLE shop.item (id int)")
+    db.changes(first, consumer="mailer").close()
+    db.sql("INSERT INTO item VALUES (1, 'a')")
+    with pytest.raises(errors.InvalidParameterValue, match="also follows"):
+        pending(db)
+    db.compact()
+    db.changes(["public.item"], db.sql("SELECT position FROM pg_consumers").scalar(), consumer="fewer").close()
+    assert pending(db, "fewer") == [(None, (1, "a"))]
+
+
+def test_a_subscription_ends_when_another_adds_a_table(db: phantomdb.Database) -> None:
+    with db.changes(["item"], consumer="mailer") as narrow, db.changes(["item", "other"], consumer="mailer") as wide:
+        db.sql("INSERT INTO other VALUES (1)")
+        db.sql("INSERT INTO item VALUES (1)")
+        with pytest.raises(errors.InvalidParameterValue, match="also follows other"):
+            next(narrow)
+        assert [change.table.name for change in next(wide).changes] == ["other"]
