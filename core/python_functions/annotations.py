@@ -157,6 +157,11 @@ def is_record(annotation: object) -> bool:
     return isinstance(annotation, type) and annotation not in _BY_CLASS and any(hasattr(annotation, m) for m in marks)
 
 
+def is_typed_dict(annotation: object) -> bool:
+    """That of `typing` or of `typing_extensions`."""
+    return isinstance(annotation, type) and hasattr(annotation, "__required_keys__")
+
+
 def says_more(annotation: object, *, is_row: bool = False) -> bool:
     """Whether a value of the right type of SQL may still not fit, or needs a conversion. `is_row`: the annotation is
     that of a table function's rows, whose fields are columns."""

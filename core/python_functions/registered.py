@@ -157,9 +157,9 @@ def described_function(
 
 
 def _is_typed_json(annotation: object) -> bool:
-    """pydantic would drop the other keys of a TypedDict, and takes that of `typing` only from Python 3.12 on."""
-    parts = hints.parts_of(annotation)
-    return any((typing.get_origin(part) or part) is dict for part in parts) and not any(map(hints.is_record, parts))
+    """Whether a dict or a TypedDict is part of the annotation."""
+    classes = [typing.get_origin(part) or part for part in hints.parts_of(annotation)]
+    return any(class_ is dict or hints.is_typed_dict(class_) for class_ in classes)
 
 
 def _require_types_only(parameters: Parameters, returned: object, kind: str) -> None:

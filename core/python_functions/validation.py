@@ -11,15 +11,16 @@ import datetime
 import typing
 from collections.abc import Callable, Iterator
 from functools import cache, cached_property
-from types import FunctionType, MethodType
+from types import FunctionType, MethodType, UnionType
 from typing import Any, NewType, cast
 
 import msgspec
+import typing_extensions
 from pydantic import BaseModel, ConfigDict, PydanticUndefinedAnnotation, PydanticUserError, TypeAdapter, ValidationError
 from pydantic.fields import FieldInfo
 
 from phantomdb.core.errors.statements import InvalidDefinition
-from phantomdb.core.python_functions.annotations import MISSING, arguments_in, parts_of, says_more
+from phantomdb.core.python_functions.annotations import MISSING, arguments_in, is_typed_dict, parts_of, says_more
 from phantomdb.core.python_functions.results import Problem, Unfit, as_timedeltas
 
 PROBLEMS_MAX = 20  # of one value; a long list may have one for each item
@@ -67,6 +68,25 @@ def hints_of(target: object, name: str) -> dict[str, object]:
         ) from None
 
 
+def _with_open_dicts(annotation: Any, where: str, copies: dict[type, type]) -> Any:
+    """The annotation with a copy of each TypedDict that keeps undeclared keys. pydantic would drop those, and takes the
+    class of `typing` only from Python 3.12 on."""
+    if is_typed_dict(annotation) and not hasattr(annotation, "__pydantic_config__"):
+        if annotation not in copies:  # it may contain itself
+            copy = copies[annotation] = cast("Any", typing_extensions.TypedDict)(annotation.__name__, {})
+            copy.__pydantic_config__ = _CONFIG | {"extra": "allow"}
+            copy.__required_keys__, copy.__optional_keys__ = annotation.__required_keys__, annotation.__optional_keys__
+            hints = hints_of(annotation, where).items()
+            copy.__annotations__ = {name: _with_open_dicts(hint, where, copies) for name, hint in hints}
+        return copies[annotation]
+    origin, arguments = typing.get_origin(annotation), typing.get_args(annotation)
+    new = tuple([_with_open_dicts(argument, where, copies) for argument in arguments])
+    if all(one is other for one, other in zip(new, arguments, strict=True)):
+        return annotation
+    generic: Any = typing.Union if origin is UnionType else origin
+    return generic[new if len(new) > 1 else new[0]]
+
+
 class Validator:
     """The rules of one annotated value. Raises InvalidDefinition, which says `where` the annotation is."""
 
@@ -75,7 +95,7 @@ class Validator:
         if any(isinstance(part, msgspec.Meta) for part in parts_of(self.annotation)):
             raise InvalidDefinition(f"{where}: nothing would check msgspec's Meta; write pydantic's Field")
         # Behind a NewType, a dataclass takes the configuration too.
-        wrapped = cast("type", NewType("Value", self.annotation))
+        wrapped = cast("type", NewType("Value", _with_open_dicts(self.annotation, where, {})))
         try:
             self._adapter: TypeAdapter[object] = TypeAdapter(wrapped, config=_CONFIG)
             self._adapter.rebuild()

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import InitVar, dataclass, field
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
-from typing import Annotated, Any, Literal, NamedTuple
+from typing import Annotated, Any, Literal, NamedTuple, NotRequired, TypedDict
 
 import msgspec
 import pyarrow as pa
@@ -421,3 +421,24 @@ with phantomdb.open(":memory:") as db:
     assert db.graphql("{ half(number: 1) }").data == {"half": 0.5}
 assert "pydantic" not in sys.modules"""
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+class Part(TypedDict):
+    count: int
+    parts: NotRequired[list["Part"] | None]
+
+
+def test_a_typed_dict_is_checked_and_keeps_its_other_keys() -> None:
+    app = App()
+
+    @app.function
+    def without(part: Part, key: str) -> Part:
+        return {name: value for name, value in part.items() if name != key}
+
+    whole = {"count": 1, "note": "kept", "parts": [{"count": 2, "colour": "red"}]}
+    with phantomdb.open(":memory:", app=app) as db:
+        assert db.sql("SELECT without(?, '')", [whole]).scalar() == whole
+        with pytest.raises(InvalidParameterValue, match=r"parts.*count"):
+            db.sql("SELECT without(?, '')", [{"count": 1, "parts": [{"count": "many"}]}])
+        with pytest.raises(DatatypeMismatch, match="count"):
+            db.sql("SELECT without(?, 'count')", [whole])
