@@ -10,7 +10,16 @@ from typing import Annotated, Literal, Required, Union, get_args, get_origin, ge
 from phantomdb.protocol import calls
 from phantomdb.protocol.answers import VERSION
 
-WORDS = {str: "text", int: "integer", float: "number", bytes: "bytes", list: "list", dict: "map", NoneType: "nil"}
+WORDS = {
+    bool: "boolean",
+    str: "text",
+    int: "integer",
+    float: "number",
+    bytes: "bytes",
+    list: "list",
+    dict: "map",
+    NoneType: "nil",
+}
 
 
 def shown(kind: object) -> str:

@@ -32,14 +32,14 @@ def _with_slice(
         raise NullValueNotAllowed("array subscript in assignment must not be null")
     if part is None:  # as in PostgreSQL, this assigns nothing
         return items or []
-    if not 1 <= low <= high + 1 or high > MAX_ITEMS:
-        raise ArraySubscriptError("array subscript out of range")
-    if len(part) < high - low + 1:
-        raise ArraySubscriptError("source array too small")
-    if not items and low > 1:  # PostgreSQL's array would begin at that subscript
+    if low < 1 or (not items and low > 1):  # PostgreSQL's array would begin at that subscript
         raise FeatureNotSupported(
             f"an array that begins at subscript {low} is not supported; assign from 1 on, or start with array_fill()"
         )
+    if low > high + 1 or high > MAX_ITEMS:
+        raise ArraySubscriptError("array subscript out of range")
+    if len(part) < high - low + 1:
+        raise ArraySubscriptError("source array too small")
     result = list(items or ())
     result += [None] * (high - len(result))
     result[low - 1 : high] = part[: high - low + 1]

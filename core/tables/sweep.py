@@ -10,6 +10,7 @@ table apply as for a DELETE; a row that they protect stays, invisible, and the n
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -42,12 +43,25 @@ def sweep_table(tables: TableStore, table: int, check: Callable[[], None] = lamb
 
     def step(transaction: KeyTransaction) -> tuple[Swept, tuple[int, bytes] | None]:
         check()
-        return _sweep_some(tables.rows(transaction), table, *(position or (0, b"")))
+        rows = tables.rows(transaction)
+        rows.pending.set_mode(None, False)  # nobody could fix what a deferred check finds
+        return _sweep_some(rows, table, *(position or (0, b"")))
 
     while position is not None:
         swept, position = run_step(tables, step, "snapshot")
         total = total.plus(swept)
     return total
+
+
+def sweep_before_change(rows: RowTransaction, after: Table) -> None:
+    """Removes a table's expired rows in the transaction of a definition that ends or lengthens a time to live. They
+    have been invisible, and would otherwise come back."""
+    kept = {index.id: index.ttl_s for index in after.indexes if index.ttl_s is not None}
+    before = rows.catalog.table(after.id).indexes
+    if any(index.ttl_s is not None and kept.get(index.id, math.inf) > index.ttl_s for index in before):
+        position: tuple[int, bytes] | None = (0, b"")
+        while position is not None:
+            _, position = _sweep_some(rows, after.id, *position)
 
 
 def _sweep_some(rows: RowTransaction, table: int, first: int, start: bytes) -> tuple[Swept, tuple[int, bytes] | None]:
@@ -89,7 +103,6 @@ def _remove(rows: RowTransaction, layout: TableLayout, row_keys: list[bytes]) ->
             row = layout.decode(key, record, rows.space)
             if not layout.expiry.is_alive(row, rows.now):
                 gone.append(row_key)
-    rows.pending.set_mode(None, False)  # nobody could fix what a deferred check finds
     is_parent = any(key.target == layout.table.id for key in layout.table.foreign_keys) or (
         bool(rows.catalog.referencing(layout.table.id))
     )

@@ -66,6 +66,11 @@ def define(
         change = with_marks(rows.catalog, change)  # after the check of rights: it may read the tables of others
     rows.require_no_deferred_triggers(partial(_is_reshaped, rows.catalog, change.catalog))
     _note_private(session, rows.catalog, change.catalog)
+    for item in _changed(rows.catalog, change.catalog):
+        if isinstance(item, Table) and isinstance(old := rows.catalog.get(item.id), Table) and old.needs_upkeep:
+            from phantomdb.core.tables.sweep import sweep_before_change
+
+            sweep_before_change(rows, item)
     database = change.catalog.database(session.name)
     if database is not None and database.default_grants:
         from phantomdb.core.access.grants import with_defaults_applied

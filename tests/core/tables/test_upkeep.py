@@ -394,6 +394,24 @@ def test_a_parent_cannot_expire_and_leave_its_children(statements: str) -> None:
             db.sql(statements)
 
 
+@pytest.mark.parametrize(
+    "change",
+    [
+        "DROP INDEX by_time",
+        "ALTER INDEX by_time RESET (expire_after)",
+        "ALTER INDEX by_time SET (expire_after = '9 days')",
+        "ALTER TABLE token DROP at",
+    ],
+)
+def test_an_expired_row_does_not_come_back_with_a_new_definition(change: str) -> None:
+    with phantomdb.open(":memory:", sweep_interval_s=0) as db:
+        db.sql("""CREATE TABLE token (id int PRIMARY KEY, at timestamptz);
+            CREATE INDEX by_time ON token (at) WITH (expire_after = '1 hour');
+            INSERT INTO token SELECT n, now() - (n > 1)::int * interval '1 day' FROM generate_series(1, 300) n""")
+        db.sql(change)
+        assert db.sql("SELECT id FROM token").fetchall() == [(1,)]
+
+
 @pytest.fixture
 def expiring_parents(monkeypatch: pytest.MonkeyPatch) -> None:
     """Allows them, since a database of 0.4.0 may have such tables."""

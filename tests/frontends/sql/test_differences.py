@@ -118,6 +118,7 @@ def test_an_array_that_would_not_begin_at_one_is_refused(session):
         with pytest.raises(FeatureNotSupported, match="subscript 3") if subscript == 3 else nullcontext():
             session.sql("UPDATE t SET marks[?] = 7 WHERE id = 1", [subscript])
     assert session.sql("UPDATE t SET marks[3] = 9 RETURNING marks").scalar() == [7, None, 9]
+    assert state_of(session, "UPDATE t SET marks[0] = 1") == "0A000"
     assert state_of(session, "DO 'DECLARE a int[]; BEGIN a[2:3] := ARRAY[1, 2]; END'") == "0A000"
 
 
