@@ -90,8 +90,8 @@ class Pool:
     def give_back(self, connection: Connection) -> None:
         """The next caller gets the connection if it holds nothing. Otherwise it ends, after its unread results."""
         if (connection.is_idle if self._is_routed else connection.is_plain) and len(self._idle) < IDLE_MAX:
-            if connection.number and not self._is_routed:  # or currval() would give the next caller this one's numbers
-                connection.session.has_stale_values, connection.session.taken_values = True, None
+            if connection.number and not self._is_routed:
+                connection.session.forget_values()
             self._idle.append(connection)
         elif not (connection.results and connection.session.holds_nothing):
             connection.close()

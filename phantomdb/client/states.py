@@ -85,6 +85,10 @@ class SessionState:
             self.transaction = LOST if self.transaction in (BEGUN, LOST) else LOST_BLOCK
         self.is_lost = self.transaction is not NONE or self.holds_state
 
+    def forget_values(self) -> None:
+        """Before another thread or task gets the session, or currval() would give it this one's numbers."""
+        self.has_stale_values, self.taken_values = True, None
+
     def end_transaction(self) -> None:
         self.is_lost = self.is_lost and self.holds_state
         self.transaction, self.commit_leaves_state = NONE, False

@@ -289,6 +289,100 @@ def test_run_has_the_role_of_its_caller_also_in_another_task():
     awaited(test)
 
 
+def test_a_task_begins_with_the_role_and_settings_of_its_parent():
+    async def in_block(db):
+        async with db.transaction():
+            return await scalar(db)
+
+    async def live(db):
+        async with db.live(SEEN) as feed:
+            return (await anext(feed)).rows[0][0]
+
+    async def grandchild(db):
+        return await asyncio.create_task(scalar(db))
+
+    async def streamed(db):
+        return "".join([who async for (who,) in db.stream(SEEN)])
+
+    async def test(db):
+        await asyncio.gather(db.sql(AS_ANN))  # it runs in another task, for this one
+        children = [child(db) for child in (scalar, in_block, live, grandchild, streamed)]
+        assert await asyncio.gather(*children, asyncio.wait_for(scalar(db), PATIENCE_S)) == ["ann"] * 6
+        await db.sql("RESET ROLE")
+        assert await grandchild(db) == "ann ben"
+        async with db.transaction():
+            await db.sql("SET ROLE staff")
+        assert await grandchild(db) == "ann"
+
+    awaited(test)
+
+
+def test_a_set_reaches_neither_parent_nor_siblings_nor_earlier_children():
+    async def test(db):
+        all_have_set = asyncio.Barrier(4)
+
+        async def child(text):
+            await db.sql(text)
+            await all_have_set.wait()
+            return await scalar(db), await asyncio.create_task(scalar(db))
+
+        async def late():
+            await may_read.wait()
+            return await scalar(db)
+
+        may_read = asyncio.Event()
+        await db.sql(f"GRANT ALL ON SEQUENCE ticket TO staff; {AS_ANN}; SELECT nextval('ticket')")
+        earlier = asyncio.create_task(late())
+        texts = "RESET ALL; RESET ROLE", "SET app.who = 'ben'", "SELECT 1", "SELECT nextval('ticket')"
+        assert await asyncio.gather(*map(child, texts)) == [(who, who) for who in ("ann ben", "ben", "ann", "ann")]
+        assert (await scalar(db), await scalar(db, "SELECT currval('ticket')")) == ("ann", 1)
+        for outcome in await asyncio.gather(*(scalar(db, "SELECT lastval()") for _ in texts), return_exceptions=True):
+            assert isinstance(outcome, errors.NotInThatState)
+        await db.sql("RESET ROLE")
+        may_read.set()
+        assert await earlier == "ann"
+
+    awaited(test)
+
+
+def test_what_outlasts_its_parent_keeps_the_role():
+    async def test(db):
+        async def parent():
+            await db.sql(AS_ANN)
+            return db.sql(SEEN), asyncio.create_task(scalar(db))
+
+        call, child = await asyncio.create_task(parent())
+        assert ((await call).scalar(), await child, await scalar(db)) == ("ann", "ann", "ann ben")
+
+    awaited(test)
+
+
+def test_many_children_with_settings_share_few_connections(monkeypatch):
+    monkeypatch.setattr(tasks, "SESSIONS_MAX", 4)
+    monkeypatch.setattr(tasks, "BUSY_MAX", 2)
+    monkeypatch.setattr(tasks, "STALL_S", PATIENCE_S)
+
+    async def test(db):
+        all_have_one, sessions = asyncio.Barrier(20), set()
+
+        async def child():
+            number, session = (await db.sql("SELECT nextval('ticket'), pg_backend_pid()")).fetchone()
+            sessions.add(session)
+            await all_have_one.wait()
+            assert (await scalar(db), await scalar(db, "SELECT currval('ticket')")) == ("ann", number)
+
+        async def parent():
+            await db.sql(f"GRANT ALL ON SEQUENCE ticket TO staff; {AS_ANN}")
+            for _ in range(3):
+                await asyncio.gather(*(child() for _ in range(20)))
+
+        await asyncio.create_task(parent())
+        assert len(sessions) < 10
+        assert await asyncio.gather(*(scalar(db) for _ in range(20))) == ["ann ben"] * 20
+
+    awaited(test)
+
+
 def test_each_task_keeps_its_numbers_when_sessions_change_hands(monkeypatch):
     monkeypatch.setattr(tasks, "SESSIONS_MAX", 3)
     monkeypatch.setattr(tasks, "BUSY_MAX", 2)

@@ -1,9 +1,10 @@
 """The sessions of asyncio's tasks.
 
 A task keeps its session until it ends. A call belongs to the task that makes it, even if wait_for() or gather() runs it
-in another. Calls of one task that overlap get further connections, unless its session holds something: a transaction,
-a setting, a temporary table. Then they take turns on it. A transaction borrows its task's session. The calls inside its
-block belong to it, also those of tasks that were started there.
+in another. A task begins with the role and settings of its parent (inheritance.py). Calls of one task that overlap get
+further connections, unless its session holds something: a transaction, a setting of its own, a temporary table. Then
+they take turns on it. A transaction borrows its task's session. The calls inside its block belong to it, also those of
+tasks that were started there.
 
 Thousands of tasks must not mean thousands of sockets, so
 
@@ -11,7 +12,8 @@ Thousands of tasks must not mean thousands of sockets, so
   may be waiting for one in the queue: then more are let in, and ever more slowly if it is the server that they wait
   for, since a crowd at one lock only makes it slower;
 - beyond SESSIONS_MAX, a task takes over the session that has rested longest, of those that hold nothing. The last
-  values of sequences, for currval(), stay with their task.
+  values of sequences, for currval(), stay with their task;
+- a session with inherited settings goes on to the next task that has inherited the same.
 """
 
 from __future__ import annotations
@@ -27,6 +29,7 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
 from phantomdb.client.awaited.driver import ASYNCIO, wake
+from phantomdb.client.awaited.inheritance import SettingsSnapshot, settings_of_parent
 from phantomdb.client.connection import CALLING, Connection
 from phantomdb.client.dialing import is_out_of_files
 from phantomdb.client.pool import Pool
@@ -44,6 +47,7 @@ if TYPE_CHECKING:
 
 BUSY_MAX = 64
 SESSIONS_MAX = 256
+SPARE_MAX = 64
 STALL_S = 0.1  # for so long the queue may stand still
 LET_IN = 64  # tasks, after each such time
 FULL_TIMEOUT_S = 30.0  # the wait for a connection when no more can be opened
@@ -53,7 +57,9 @@ FULL_PAUSE_S = 0.02
 class _Owner:
     """A task, as far as its connections are concerned."""
 
-    def __init__(self) -> None:
+    def __init__(self, initial: dict[str, str]) -> None:
+        self.initial = initial  # its settings while it has no connection
+        self.snapshot: SettingsSnapshot | None = None  # for the tasks that it starts
         self.connection: Connection | None = None
         self.calls = 0  # that use this connection
         self.others: list[Connection] = []  # overlapping calls have left something in them
@@ -67,7 +73,16 @@ class _Owner:
     def inherited(self) -> dict[str, str]:
         if self.settings is not None:
             return self.settings.values
-        return {} if self.connection is None else self.connection.session.settings
+        return self.initial if self.connection is None else self.connection.session.settings
+
+    def can_replace(self, connection: Connection) -> bool:
+        """Whether a new session with the task's initial settings would do as well."""
+        session = connection.session
+        return session.holds_nothing and session.isolation is None and session.settings == self.initial
+
+    @property
+    def holds_nothing(self) -> bool:
+        return self.connection is None or self.can_replace(self.connection)
 
     def adopt(self, connection: Connection) -> None:
         """Makes this connection the task's own."""
@@ -88,6 +103,7 @@ class _Sessions:
         self._pool, self.loop = pool, loop
         self._owners: dict[asyncio.Task[Any], _Owner] = {}
         self._resting: dict[_Owner, None] = {}  # their sessions hold nothing; the oldest first
+        self._spare: deque[Connection] = deque()  # of tasks that have ended, with the settings that these inherited
         self._busy = 0
         self._queue: deque[asyncio.Future[bool]] = deque()
         self._working: set[Connection] = set()  # of the busy ones
@@ -95,10 +111,10 @@ class _Sessions:
         self._is_watched = False
 
     def owner(self) -> _Owner:
-        """Returns the _Owner of the running task."""
+        """Returns the _Owner of the running task, which is about to make a call."""
         task = asyncio.current_task(self.loop)
         if task is None or (owner := self._owners.get(task)) is None:
-            owner = _Owner()
+            owner = _Owner(settings_of_parent(self._pool))
             if (session := self._pool.settings) is not None:
                 ancestors = _ANCESTORS.get(WeakKeyDictionary()).copy()
                 owner.settings = ancestors[self] = CallerSettings(session, ancestors.get(self))
@@ -108,17 +124,30 @@ class _Sessions:
             else:
                 self._owners[task] = owner
                 task.add_done_callback(self._end)
+        if owner.settings is None and task is not None:
+            if owner.snapshot is not None:
+                owner.snapshot.freeze()
+            owner.snapshot = SettingsSnapshot(self._pool, owner.inherited)
         return owner
 
     def _end(self, task: asyncio.Task[Any]) -> None:
         owner = self._owners.pop(task)
-        owner.has_ended = True
+        owner.has_ended, owner.snapshot = True, None
         self._resting.pop(owner, None)
         while owner.others:
             self._pool.give_back(owner.others.pop())
         if owner.connection is not None and not owner.calls:
-            self._pool.give_back(owner.connection)
-            owner.connection = None
+            self._rest(owner, owner.connection)
+
+    def _give_back(self, owner: _Owner, connection: Connection) -> None:
+        """The pool would close a connection with settings, and each of many children would have to open one."""
+        if owner.initial and connection.session.settings is owner.initial and connection.is_idle:
+            connection.session.forget_values()
+            self._spare.append(connection)
+            if len(self._spare) > SPARE_MAX:
+                self._spare.popleft().close()
+        else:
+            self._pool.give_back(connection)
 
     # ---------------------------------------------------------------- calls and transactions
 
@@ -126,7 +155,7 @@ class _Sessions:
         connection = owner.connection
         if owner.settings is not None:
             operation, arguments = owner.settings.run, (operation, *arguments)
-        is_busy = connection is None or owner.is_lent or (owner.calls and connection.session.is_plain)
+        is_busy = connection is None or owner.is_lent or (owner.calls and owner.holds_nothing)
         if connection is not None and connection.is_open and not is_busy:
             self._resting.pop(owner, None)
             self._busy += 1
@@ -150,23 +179,24 @@ class _Sessions:
 
     def _rest(self, owner: _Owner, connection: Connection) -> None:
         if owner.has_ended:
-            owner.connection = None
-            self._pool.give_back(connection)
-        elif connection.is_plain:
+            self._give_back(owner, connection)
+            owner.initial, owner.connection = connection.session.settings, None  # for its calls that have yet to run
+        elif connection.is_idle and owner.can_replace(connection):
             self._resting[owner] = None
 
     def _keep(self, owner: _Owner, connection: Connection) -> None:
         """Keeps or gives back the connection of an overlapping call. What the call has left in its session, a lock for
         example, lasts as long as the task."""
         session = connection.session
-        if owner.has_ended or session.is_plain or (session.holds_nothing and session.settings == owner.inherited()):
-            self._pool.give_back(connection)
-        elif owner.calls or (owner.connection is not None and not owner.connection.session.is_plain):
+        is_same = session.holds_nothing and session.settings == owner.inherited()
+        if owner.has_ended or is_same or owner.can_replace(connection):
+            self._give_back(owner, connection)
+        elif owner.calls or not owner.holds_nothing:
             owner.others.append(connection)
         else:
             if owner.connection is not None:
                 self._resting.pop(owner, None)
-                self._pool.give_back(owner.connection)
+                self._give_back(owner, owner.connection)
             owner.adopt(connection)
 
     async def transaction(self, settings: dict[str, str]) -> Transaction:
@@ -194,7 +224,7 @@ class _Sessions:
         owner.transactions -= 1
         self._working.discard(connection)
         if connection is not owner.connection:
-            self._pool.give_back(connection)
+            self._give_back(owner, connection)
         else:
             owner.calls, owner.is_lent = owner.calls - 1, False
             if not owner.calls:
@@ -206,28 +236,33 @@ class _Sessions:
         """A connection for the caller alone, who must _leave() afterwards."""
         if owner.handover is not None:
             await owner.handover.wait()
-        is_awaited = (
-            owner.transactions
-            or not (owner.connection is None or owner.connection.session.is_plain)
-            or enclosing(self) is not None
-        )
+        is_awaited = owner.transactions or not owner.holds_nothing or enclosing(self) is not None
         if is_awaited or (self._busy < BUSY_MAX and not self._queue):  # others may wait for what it holds
             self._busy += 1
         else:
             await self._wait_in_queue()
         try:
-            if settings:
-                return await self._pool.take(settings)
             return (
-                self._pool.take_idle()
-                or (await self._take_over() if len(self._pool) >= SESSIONS_MAX else None)
-                or await self._open()
+                self._take_idle(settings)
+                or (await self._take_over(settings) if len(self._pool) >= SESSIONS_MAX else None)
+                or await self._open(settings)
             )
         except BaseException:
             self._leave()
             raise
 
-    async def _take_over(self) -> Connection | None:
+    def _take_idle(self, settings: dict[str, str]) -> Connection | None:
+        """Equal settings are not enough: the name of their role may stand for another role by now."""
+        if not settings:
+            return self._pool.take_idle()
+        for connection in reversed(self._spare):
+            if connection.session.settings is settings and connection.is_open:
+                self._spare.remove(connection)
+                return connection
+        return None
+
+    async def _take_over(self, settings: dict[str, str]) -> Connection | None:
+        """Returns the session that has rested longest. One with other settings is closed instead, which makes room."""
         if not self._resting:
             return None
         owner = next(iter(self._resting))
@@ -245,21 +280,27 @@ class _Sessions:
             raise
         finally:
             handover.set()
-        return connection
+        if connection.session.settings is settings or not (settings or connection.session.settings):
+            return connection
+        connection.close()
+        return None
 
-    async def _open(self) -> Connection:
+    async def _open(self, settings: dict[str, str]) -> Connection:
         """If the server or this process has no room for another connection, it waits for one that there is."""
         deadline_s = self.loop.time() + FULL_TIMEOUT_S
         while True:
             try:
-                return await self._pool.take()
+                return await self._pool.take(settings)
             except (Overloaded, ConnectionLost) as error:
                 if not isinstance(error, Overloaded) and not is_out_of_files(error):
                     raise
                 # All other tasks may have ended while the refusal was on its way.
-                if (connection := self._pool.take_idle() or await self._take_over()) is not None:
+                had_resting = bool(self._resting)
+                if (connection := self._take_idle(settings) or await self._take_over(settings)) is not None:
                     return connection
-                if not (self._resting or self._busy > 1) or self.loop.time() > deadline_s:
+                if (unused := self._spare.popleft() if self._spare else self._pool.take_idle()) is not None:
+                    unused.close()  # it has other settings
+                if not (had_resting or unused or self._busy > 1) or self.loop.time() > deadline_s:
                     raise
             await asyncio.sleep(FULL_PAUSE_S)
 
