@@ -17,6 +17,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.server.cluster.request_term import in_term
+from tests.support.blocks import outside
 from tests.support.cluster.servers import eventually
 from tests.support.waiting import lock_waiters
 
@@ -150,7 +151,7 @@ def test_a_function_that_locks_its_reads_is_lost_with_its_term(pair: Pair) -> No
         attempts.append(balance := one(txn.sql("SELECT balance FROM account")))
         txn.sql("UPDATE account SET balance = ?", [balance + 1])
         if len(attempts) == 1:
-            pair.dbs[0].sql("UPDATE account SET balance = 200")
+            outside(pair.dbs[0].sql, "UPDATE account SET balance = 200")
         else:
             assert txn.is_holding
             pair.elsewhere("UPDATE account SET balance = 300")
