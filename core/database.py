@@ -13,7 +13,6 @@ from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.upkeep import NO_UPKEEP
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument
-from phantomdb.core.errors.statements import InvalidTransactionState
 from phantomdb.core.instance import MEMORY, Use, use
 from phantomdb.core.methods import SessionMethods
 from phantomdb.core.options import Options
@@ -387,6 +386,8 @@ class Database(Resource, SessionMethods):
         """Adds sorted, distinct (key, value) pairs directly as table files, bypassing log and memtable, and returns
         their number. All become visible at once. Raises InvalidTransactionState in the block of a transaction."""
         if _enclosing_transaction(self._threads) is not None:
+            from phantomdb.core.errors.statements import InvalidTransactionState
+
             raise InvalidTransactionState("no rollback undoes ingest(): call it outside the block, or use kv.write()")
         return self.store.ingest(KV_PREFIX, pairs)
 

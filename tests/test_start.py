@@ -15,7 +15,7 @@ import pytest
 # By package. What opens a database, and what else a statement without tables takes; frontends.sql looks after itself.
 OPENING = {
     "": "_cython core",
-    "core": "_ext catalog database errors instance methods options roles storage support transactions",
+    "core": "_ext catalog database errors instance methods options roles storage support thread_sessions transactions",
     "core._ext": "rows storage values",
     "core._ext.rows": "work_limit",
     "core._ext.values": "giving_up",
@@ -36,10 +36,10 @@ OPENING = {
     "core.catalog": "keys upkeep",
     "core.storage": """
         background consumers file_names limits locks manifest picker reserve snapshots store store_files stored_options
-        term timestamps transactions tree""",
+        term timestamps transactions tree writability""",
     "core.storage.locks": "holder modes table",
-    "core.support": """clock declarations hints machine resource shortcuts standard_files stopping structs system
-        thread_locals""",
+    "core.support": """blocks clock declarations hints machine resource shortcuts standard_files stopping structs
+        system thread_locals""",
 }
 STATEMENT = {
     "": "frontends",
@@ -81,7 +81,7 @@ STATEMENT = {
         watchdog""",
     "core.tables": "collections deferred_triggers layout_cache rows subscription temporary",
     "core.types": "index polymorphic registry",
-    "core.values": "coercion dynamic_types numbers order_bytes ordering parameters time_zones",
+    "core.values": "coercion dynamic_types numbers order_bytes ordering outputs parameters time_zones",
 }
 
 # They take longer to load than a statement to run, or bring such modules along.

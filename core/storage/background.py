@@ -117,7 +117,7 @@ class Background:
             ]
         )
         self.reserve = reserve_of(store)
-        self.writability = Writability(self)
+        self.writability = Writability(store, self.reserve, lambda: self.error)
         try:
             if not self.options.read_only:
                 with contextlib.suppress(StorageError, CorruptionError, OutOfMemory):  # what can be read stays readable

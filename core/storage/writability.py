@@ -3,8 +3,8 @@ disks (cluster/control/health.py)."""
 
 from __future__ import annotations
 
-import logging
 import threading
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -13,16 +13,14 @@ from phantomdb.core.errors import ReadOnlyDatabase, StorageError, WritesStopped
 from phantomdb.core.storage.file_names import run_name
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.background import Background
-
-log = logging.getLogger("phantomdb.storage")
+    from phantomdb.core.storage.reserve import Reserve, Store
 
 
 class Writability:
     """Logs each change of the reason why writes fail. Any thread may call its methods."""
 
-    def __init__(self, background: Background) -> None:
-        self._background, self._store = background, background.store
+    def __init__(self, store: Store, reserve: Reserve, background_error: Callable[[], object]) -> None:
+        self._store, self._reserve, self._background_error = store, reserve, background_error
         self.has_stopped = False  # until the database is opened again
         self._logged: dict[str, str | None] = {}  # by the check that has found it
         self._probing = threading.Lock()
@@ -36,10 +34,10 @@ class Writability:
         if not self._is_checked:
             return None
         self.has_stopped = bool(self._store.control.statistics()["writes_stopped"])
-        reason: object = self._background.error
+        reason = self._background_error()
         if self.has_stopped:
             reason = ReadOnlyDatabase() if self._store.is_lost else WritesStopped()
-        elif self._background.reserve.is_full:
+        elif self._reserve.is_full:
             reason = "the disk is full"
         return self._noted("look", reason)
 
@@ -64,9 +62,16 @@ class Writability:
     def _noted(self, check: str, reason: object) -> str | None:
         """The server's log takes the first line as the event. The second is for that of a program."""
         text = None if reason is None else str(reason)
-        before, self._logged[check] = self._logged.get(check), text
-        if text is not None and (before is None or (self.has_stopped and text != before)):
-            log.error("cannot write\n%s", text, extra={"facts": {"error": text}})
-        elif text is None and before is not None:
+        before = self._logged.get(check)
+        if text == before:
+            return text
+        try:
+            import logging  # it would slow down every opening
+        except OSError:  # the process may be out of file descriptors; the next check logs the change
+            return text
+        self._logged[check], log = text, logging.getLogger("phantomdb.storage")
+        if text is None:
             log.warning("can write again")
+        elif before is None or self.has_stopped:
+            log.error("cannot write\n%s", text, extra={"facts": {"error": text}})
         return text

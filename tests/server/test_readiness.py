@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import logging
 import shutil
 from pathlib import Path
 
@@ -12,7 +13,6 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
-from phantomdb.core.storage import writability
 from phantomdb.server import application
 from phantomdb.server.backups import schedule
 from phantomdb.server.options import ServerOptions
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(autouse=True)
 def _logged(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(writability.log, "handlers", [caplog.handler])
+    monkeypatch.setattr(logging.getLogger("phantomdb.storage"), "handlers", [caplog.handler])
 
 
 def probe(client: httpx.Client, path: str) -> tuple[int, str | None]:

@@ -43,7 +43,6 @@ from phantomdb.frontends.sql.access.roles import (
     add,
     current_role,
     grantees,
-    is_restoring,
     name_of,
     named_grantor,
     owner_named,
@@ -202,7 +201,7 @@ def _roles(ddl: DdlContext, node: pg.GrantStmt) -> list[str]:
         raise FeatureNotSupported(f"privileges on {kind.removeprefix('OBJECT_').replace('_', ' ')} are not supported")
     if "grant_option" in node and "is_grant" in node and PUBLIC in roles:
         raise InvalidGrantOperation("grant options can only be granted to roles")
-    if "is_grant" not in node and str(Role.ADMIN) in roles and not is_restoring(ddl):
+    if "is_grant" not in node and str(Role.ADMIN) in roles and not ddl.is_restoring:
         raise InvalidGrantOperation(
             'cannot revoke from role "admin": it is built in, and may do everything',
             detail="Give the key or user a role of CREATE ROLE in place of admin, and grant that role what it needs.",
@@ -236,7 +235,7 @@ def _objects(ddl: DdlContext, node: pg.GrantStmt) -> Iterator[Grantable]:
         elif kind == "OBJECT_LANGUAGE":
             if (language := text_of(item)) in LANGUAGES:
                 yield language_usage(names.database, language)
-            elif language in _OTHER_LANGUAGES or is_restoring(ddl):
+            elif language in _OTHER_LANGUAGES or ddl.is_restoring:
                 ddl.notice(f'privileges on language "{language}" have no effect here: no role can use it')
             else:
                 raise UndefinedObject(f'language "{language}" does not exist')

@@ -99,12 +99,6 @@ def owner_named(ddl: DdlContext, name: str) -> str:
     raise UndefinedObject(f'role "{name}" {reason}', detail="Name a role of CREATE ROLE, or dump with --no-owner.")
 
 
-def is_restoring(ddl: DdlContext) -> bool:
-    """Whether the session has the settings with which the output of pg_dump begins."""
-    settings = ddl.queries.configuration
-    return settings is not None and settings.show("check_function_bodies") == settings.show("row_security") == "off"
-
-
 def grantees(ddl: DdlContext, roles: list[pg.Node]) -> list[str]:
     """Returns the names of the roles, which may be PUBLIC or predefined. May raise UndefinedObject."""
     names = list(dict.fromkeys(map(partial(role_in, ddl), specifications_in(roles))))

@@ -46,7 +46,6 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.frontends.sql.access.roles import is_restoring
 from phantomdb.frontends.sql.binding.names import Relation
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions import filled
@@ -134,7 +133,7 @@ def _check_ignored(ddl: DdlContext, node: pg.AlterTableStmt, name: QualifiedName
                 raise InvalidDefinition("cannot drop a column from only the partitioned table; leave out ONLY")
             if action == "AT_AddColumn":
                 raise InvalidDefinition("column must be added to the partitions, too; leave out ONLY")
-            if action == "AT_ColumnDefault" and not is_restoring(ddl):  # a dump goes on to set those of the partitions
+            if action == "AT_ColumnDefault" and not ddl.is_restoring:  # a dump goes on to set those of the partitions
                 raise FeatureNotSupported(f'the partitions of "{table.name}" share its defaults; leave out ONLY')
 
 

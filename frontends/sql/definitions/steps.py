@@ -94,6 +94,12 @@ class DdlContext:
         rights = self.names.rights
         self.rights = rights if rights is not None and isinstance(rights.role, str) else None  # of CREATE ROLE
 
+    @property
+    def is_restoring(self) -> bool:
+        """Whether the session has the settings with which the output of pg_dump begins."""
+        settings = self.queries.configuration
+        return settings is not None and settings.show("check_function_bodies") == settings.show("row_security") == "off"
+
     def check_constants(self, definition: plan.Node | plan.Expression) -> None:
         """Raises FeatureNotSupported if a new view or policy would read a time otherwise than this session does."""
         if facts(definition).traits & DYNAMIC:

@@ -43,7 +43,6 @@ from phantomdb.core.errors.statements import (
     WrongObjectType,
 )
 from phantomdb.core.values import with_documents
-from phantomdb.frontends.sql.access.roles import is_restoring
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.expressions import plan_column
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of
@@ -188,7 +187,7 @@ def _require_order(ddl: DdlContext, parent: int, number: int) -> None:
     """Refuses a table whose columns would change places, since an INSERT without their names relies on their order. A
     dump always has the names."""
     table, root = ddl.names.catalog.get(number), root_of(ddl.names.catalog, parent)
-    if isinstance(table, Table) and not is_restoring(ddl):
+    if isinstance(table, Table) and not ddl.is_restoring:
         own, wanted = ([column.name for column in item.columns] for item in (table, root))
         if own != wanted and set(own) == set(wanted):
             raise FeatureNotSupported(
