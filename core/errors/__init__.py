@@ -166,15 +166,18 @@ class CommitUnknown(PhantomError):
     id: str  # set by a client of connect(), for db.outcome()
 
 
-class _SyncFailed(CommitUnknown, WritesStopped):
-    """The commit whose own sync has failed. The log may have it when the database is opened again."""
+class SyncFailed(CommitUnknown, WritesStopped):
+    """The commit's own sync has failed, so writing has stopped; a client gets `CommitUnknown`. The log may have the
+    commit when the database is opened again."""
 
     sqlstate = "08007"
 
 
-def commit_unknown(*arguments: Any, **more: Any) -> CommitUnknown:
+def commit_unknown(
+    message: str | None = None, *, path: str | None = None, offset: int | None = None, errno: int | None = None
+) -> CommitUnknown:
     """A file is named only if the cause is its sync, and not a cluster."""
-    return (_SyncFailed if more.get("path") else CommitUnknown)(*arguments, **more)
+    return (SyncFailed if path else CommitUnknown)(message, path=path, offset=offset, errno=errno)
 
 
 class GroupUnavailable(PhantomError):

@@ -711,7 +711,7 @@ def test_every_error_has_a_code_of_its_own() -> None:
         for value in vars(phantomdb.core.errors).values()
         if isinstance(value, type) and issubclass(value, PhantomError)
     }
-    with_own_code = classes - {phantomdb.core.errors.WriteSetFull, phantomdb.core.errors._SyncFailed}  # a base's code
+    with_own_code = classes - {phantomdb.core.errors.WriteSetFull, phantomdb.core.errors.SyncFailed}  # a base's code
     assert len({cls.code for cls in classes}) == len(with_own_code) > 10
     assert all(str(cls()) for cls in classes)
 
