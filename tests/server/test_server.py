@@ -47,7 +47,7 @@ def test_values_of_each_type_are_written_to_json_without_loss(client: Client) ->
         },
     )
     assert (
-        '[[9007199254740993,1.10,"NaN","-Infinity","1 day 01:00:00","\\\\x00ff",{"a": null, "b": 1.50},["x", null],'
+        '[[9007199254740993,1.10,"NaN","-Infinity","1 day 01:00:00","\\\\x00ff",{"a": null, "b": 1.50},["x",null],'
         '"2020-01-02T03:04:05Z",null,true]]'
     ) in answer.text
 

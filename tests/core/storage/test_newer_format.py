@@ -50,10 +50,10 @@ def test_every_class_and_field_is_released_or_known_to_be_newer() -> None:
     released["Function"].add("is_revoked")  # likewise
     apart = {"Usage", *(tag for tag in codec._tags().values() if tag.startswith("resolved."))}  # likewise
     assert set(codec._tags().values()) - released.keys() - apart == newer._CLASSES | newer._CLASSES_5 | newer._CLASSES_6
-    none = frozenset[str]()
+    formats = newer._FIELDS, newer._FIELDS_5, newer._FIELDS_6, newer._FIELDS_8
     assert {tag: added for tag, names in released.items() if (added := codec._shape(tag).checks.keys() - names)} == {
-        tag: newer._FIELDS.get(tag, none) | newer._FIELDS_5.get(tag, none) | newer._FIELDS_6.get(tag, none)
-        for tag in released.keys() & {*newer._FIELDS, *newer._FIELDS_5, *newer._FIELDS_6}
+        tag: {name for fields in formats for name in fields.get(tag, ())}
+        for tag in released.keys() & set().union(*formats)
     }
 
 
