@@ -74,7 +74,7 @@ class TransactionMethods(QueryMethods):
     """The session of a transaction may outlive it. So all that a transaction hands out asks for that session at each
     call, and raises TransactionClosed instead of running outside."""
 
-    _configured: dict[str, Any] | None = None  # the frontends whose attributes were set for this transaction
+    _configured: dict[str, object] | None = None  # the frontends whose attributes were set for this transaction
 
     if TYPE_CHECKING:
 
@@ -94,7 +94,7 @@ class TransactionMethods(QueryMethods):
 
         return frontend(name).for_threads(self._open_session)
 
-    def _frontend(self, name: str) -> Any:
+    def _frontend(self, name: str) -> object:
         session = self._open_session()
         return (self._configured or {}).get(name) or session.frontend(name)
 
@@ -121,7 +121,7 @@ class _FrontendOfTransaction:
     def __init__(self, transaction: TransactionMethods, name: str) -> None:
         vars(self).update(_transaction=transaction, _name=name)
 
-    def __getattr__(self, attribute: str) -> Any:
+    def __getattr__(self, attribute: str) -> object:
         transaction, name = self._transaction, self._name
         member = getattr(transaction._frontend(name), attribute)
         if not callable(member):

@@ -17,7 +17,7 @@ from typing import Any
 
 from phantomdb.core.values import Type, in_documents
 
-Converter = Callable[[Any], Any]  # of one value, which is not NULL
+Converter = Callable[[Any], object]  # of one value, which is not NULL
 Row = tuple[Any, ...]
 _ROWS_BY_COLUMN = 8  # from so many rows on, transposing them is faster
 

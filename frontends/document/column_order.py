@@ -11,11 +11,11 @@ meet such a column (filters/columns.py), and the compilers compare marked argume
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Self
+from typing import Self
 
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.types.keys import part_key
-from phantomdb.core.values import Interval, Kind, Type, in_documents
+from phantomdb.core.values import Interval, Kind, Type, Value, in_documents
 from phantomdb.frontends.document import collation
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported
 from phantomdb.frontends.document.values import OrderKey, order_key
@@ -58,12 +58,13 @@ def within(path: str, types: Types) -> dict[str, Type]:
     return {f"{path}.{name}" if name else path: type_ for name, type_ in types.items()}
 
 
-def parsed(type_: Type, text: str) -> Any:
+def parsed(type_: Type, text: str) -> Value:
     """The stored value for a text. Raises BadValue."""
     try:
-        return type_.data_type.parse(text)
+        value: Value = type_.data_type.parse(text)
     except QueryError as error:
         raise BadValue(str(error)) from None
+    return value
 
 
 def key_of_shown(type_: Type) -> Callable[[str], bytes]:
@@ -72,7 +73,7 @@ def key_of_shown(type_: Type) -> Callable[[str], bytes]:
     return key if in_documents(type_) is type_ else lambda text: key(parsed(type_, text))
 
 
-def with_keys(value: object, types: Types, *, is_strict: bool = False) -> Any:
+def with_keys(value: object, types: Types, *, is_strict: bool = False) -> object:
     """The value with sort keys in place of its typed texts. A text that is no value of its type stays, and so equals no
     key; with `is_strict` it raises BadValue, since it has no place in the order."""
     if not types:
@@ -84,14 +85,19 @@ def with_keys(value: object, types: Types, *, is_strict: bool = False) -> Any:
         except BadValue:
             if is_strict:
                 raise
-    elif type(value) in (list, tuple):
-        return [with_keys(item, types, is_strict=is_strict) for item in value]  # type: ignore[attr-defined]
+    elif type(value) is list or type(value) is tuple:
+        return [with_keys(item, types, is_strict=is_strict) for item in value]
     elif isinstance(value, Mapping):
-        keyed = dict(value)
-        for name in {path.partition(".")[0] for path in types} & keyed.keys():
-            keyed[name] = with_keys(keyed[name], below(types, name), is_strict=is_strict)
-        return keyed
+        return fields_with_keys(value, types, is_strict=is_strict)
     return value
+
+
+def fields_with_keys(fields: Mapping[str, object], types: Types, *, is_strict: bool = False) -> dict[str, object]:
+    """with_keys() of a document."""
+    keyed = dict(fields)
+    for name in {path.partition(".")[0] for path in types} & keyed.keys():
+        keyed[name] = with_keys(keyed[name], below(types, name), is_strict=is_strict)
+    return keyed
 
 
 def order_key_in(types: Types) -> Callable[[object], OrderKey]:

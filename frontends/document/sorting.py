@@ -96,7 +96,7 @@ def compile_sort_key(specification: SortSpecification) -> Callable[[Document], A
     ]
 
 
-def _typed_key(path: tuple[str, ...], sign: int, types: Types) -> Callable[[Document], Any]:
+def _typed_key(path: tuple[str, ...], sign: int, types: Types) -> Callable[[Document], object]:
     def key(document: Document) -> object:
         found = [None if value is MISSING else value for value in path_values(document, path)]
         keys = [_EMPTY_KEY if value is _EMPTY else order_key(with_keys(value, types)) for value in found]

@@ -61,7 +61,7 @@ class Feed(Generic[T]):
         """Decodes an item, and moves `position` past it."""
         raise NotImplementedError
 
-    def describe(self, about: Any) -> None:
+    def describe(self, about: tuple[Sequence[str], Sequence[list[object]]]) -> None:
         """Takes the description of the items, which the server sends again beside an item once it has changed."""
 
     def of(self, source: Source) -> Self:
@@ -139,7 +139,7 @@ class LiveFeed(Feed[LiveUpdate]):
         self.describe(answer.about)
         return answer.subscription
 
-    def describe(self, about: Any) -> None:
+    def describe(self, about: tuple[Sequence[str], Sequence[list[object]]]) -> None:
         names, types = about
         self.names, self.types = tuple(names), tuple(map(type_of_wire, types))
         self._convert = python_rows_of_documents(self.types)

@@ -22,7 +22,7 @@ class GenericEnum(ENUM):
 class EnumCompiler(PGDDLCompiler):
     def visit_create_enum_type(self, create: CreateEnumType, **options: object) -> str:
         statement = str(super().visit_create_enum_type(create, **options))  # type: ignore[no-untyped-call]
-        type_: Any = create.element
+        type_: object = create.element
         if not isinstance(type_, GenericEnum):
             return statement
         name = "'{}'".format(self.type_compiler.process(type_).replace("'", "''"))
@@ -31,7 +31,7 @@ class EnumCompiler(PGDDLCompiler):
         body = f"BEGIN IF (({present}) @> ARRAY[{labels}]::text[]) IS NOT TRUE THEN {statement}; END IF; END"
         return "DO '{}'".format(body.replace("'", "''"))
 
-    def process(self, obj: Any, **options: Any) -> str:
+    def process(self, obj: Any, **options: object) -> str:
         """Alembic's AddColumn and PostgresqlColumnType are known by their names, since it may not be installed."""
         kind = type(obj).__name__
         declared = obj.column.type if kind == "AddColumn" else obj.type_ if kind == "PostgresqlColumnType" else None
@@ -42,8 +42,8 @@ class EnumCompiler(PGDDLCompiler):
             obj.using = f"{self.preparer.quote(obj.column_name)}::text::{self.type_compiler.process(declared)}"
         return f"{self.visit_create_enum_type(CreateEnumType(enum))};\n{super().process(obj, **options)}"
 
-    def _enum_in(self, declared: types.TypeEngine[Any]) -> GenericEnum | None:
-        type_: Any = declared.dialect_impl(self.dialect)
+    def _enum_in(self, declared: types.TypeEngine[object]) -> GenericEnum | None:
+        type_: object = declared.dialect_impl(self.dialect)
         if isinstance(type_, types.TypeDecorator):
             return self._enum_in(type_.impl_instance)
         if isinstance(type_, types.ARRAY):

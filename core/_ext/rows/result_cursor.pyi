@@ -16,8 +16,8 @@ class KeptCalls:
     """The base of History (phantomdb/dbapi/repetition.py), which has `recovered(error, call)`."""
 
     # The arguments of run(), its result, and that result's rows. Parameters and rows are copies.
-    calls: list[tuple[Callable[[str, Any], Any], str, Any, Any, Any]] | None
-    def run(self, execute: Callable[[str, Any], _T], operation: str, parameters: Any) -> _T:
+    calls: list[tuple[Callable[[str, Any], object], str, object, Any, object]] | None
+    def run(self, execute: Callable[[str, Any], _T], operation: str, parameters: object) -> _T:
         """Runs a statement and keeps the call. `calls` becomes None if they are too many, or a result is large."""
 
 class ResultCursor:

@@ -70,7 +70,8 @@ class TextLists:
 
     def terms(self, words: Sequence[Word]) -> dict[Word, ScoredTerm]:
         """Returns the term of each word, for scoring a document as ranked() does."""
-        sums = self._groups and self._groups.counts(self._reader, self._keys, self._order(words, AnyOf([])))
+        groups = self._groups
+        sums = None if groups is None else groups.counts(self._reader, self._keys, self._order(words, AnyOf([])))
         if sums is None:
             return dict(zip(words, terms_of(self._field, words), strict=True))
         return {word: self._field(word.path).counted_term(sums, word.lexeme, word.boost) for word in words}

@@ -18,12 +18,13 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from operator import is_
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from bson import Decimal128
 from msgspec.structs import replace
 
 from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.frontends.documents import Projection
 from phantomdb.core.values import DOUBLE, Interval, Kind, Type, array, in_documents
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.numbers import to_real
@@ -104,7 +105,7 @@ class ColumnOperands:
         a bound, so that a text which is no value of the type raises BadValue."""
         return _operand(below(self.types, path), value, is_ordered)
 
-    def sort(self, sort: Sequence[tuple[str, Any]]) -> Sequence[tuple[str, Any]]:
+    def sort(self, sort: Sequence[tuple[str, object]]) -> Sequence[tuple[str, object]]:
         return same_or(sort, [self._sort_key(pair) for pair in sort])
 
     def sort_object(self, sort: object) -> object:
@@ -112,17 +113,19 @@ class ColumnOperands:
             return sort
         return same_or(sort, dict(self.sort(list(sort.items()))))
 
-    def _sort_key(self, pair: tuple[str, Any]) -> tuple[str, Any]:
+    def _sort_key(self, pair: tuple[str, object]) -> tuple[str, object]:
         path, direction = pair
         types = ordered(below(self.types, path)) if direction in (1, -1) else None
-        return (path, TypedDirection(int(direction), types)) if types else pair
+        return (path, TypedDirection(1 if direction == 1 else -1, types)) if types else pair
 
-    def projection(self, projection: Any) -> Any:
+    def projection(self, projection: Projection) -> Projection:
         """A valid projection of find(), which may have conditions and expressions."""
         if not self.types or not isinstance(projection, Mapping):
             return projection
         converted = {
-            path: self.operand(path, part) if has_operators(part) and "$elemMatch" in part else self.expression(part)
+            path: self.operand(path, part)
+            if isinstance(part, Mapping) and has_operators(part) and "$elemMatch" in part
+            else self.expression(part)
             for path, part in projection.items()
         }
         return same_or(projection, converted)
@@ -223,9 +226,8 @@ def _constant(types: Types, expression: object) -> object:
 def _operand(types: Types, value: object, is_ordered: bool) -> object:
     if not types:
         return value
-    if type(value) in (list, tuple):
-        items: Any = value
-        return same_or(items, [_operand(types, item, is_ordered) for item in items])
+    if type(value) is list or type(value) is tuple:
+        return same_or(value, [_operand(types, item, is_ordered) for item in value])
     if not isinstance(value, Mapping):
         return _converted(value, types[""], is_ordered) if "" in types else value
     if has_operators(value) and next(iter(value)) in ("$and", "$or", "$nor"):  # in $elemMatch
@@ -278,7 +280,7 @@ def _of_string(text: str, type_: Type, is_ordered: bool) -> object:
         shown = text.rstrip(" ").ljust(type_.length)
     elif not type_.is_primitive:
         value = parsed(type_, text)
-        shown = value if in_documents(type_) is type_ else type_.data_type.to_python(value)
+        shown = str(value) if in_documents(type_) is type_ else type_.data_type.to_python(value)
     if has_own_order(type_) and (is_ordered or not type_.is_canonical):
         return TypedText(shown, type_)
     return text if shown == text else shown

@@ -26,6 +26,7 @@ from phantomdb.frontends.document import collation, values
 from phantomdb.frontends.document.column_order import (
     TypedText,
     Types,
+    fields_with_keys,
     key_of_shown,
     refusal,
     types_in,
@@ -358,7 +359,7 @@ class _Reader:
         self.calls_python = True
         keyed = Filter((how, path, values.encode(with_keys(value, types))))
         in_document = within(".".join([step for step in path if not step.isdigit()]), types)
-        return ("whole", lambda document: keyed.matches(with_keys(document, in_document)))
+        return ("whole", lambda document: keyed.matches(fields_with_keys(document, in_document)))
 
     def not_equal(self, path: Path, value: object, _depth: int) -> Tree:
         if is_regex(value):

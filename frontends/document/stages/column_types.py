@@ -16,10 +16,11 @@ from phantomdb.frontends.document.column_order import SortKeys, Types, below, eq
 from phantomdb.frontends.document.filters.columns import ColumnOperands, same_or
 from phantomdb.frontends.document.filters.conjuncts import has_operators
 from phantomdb.frontends.document.stages.base import Pipeline
+from phantomdb.frontends.document.values import Document
 
 ID = "_id"
 _FIRST_ID = "_id as first seen"  # a field of a group while its _id is a sort key
-_Rewritten = tuple[list[Mapping[str, Any]], Types]  # the stages in place of one, and the types of their documents
+_Rewritten = tuple[list[Mapping[str, object]], Types]  # the stages in place of one, and the types of their documents
 _JOINING = ("$lookup", "$graphLookup", "$unionWith", "$facet")
 
 
@@ -45,12 +46,14 @@ def _variables(types: Types) -> dict[str, Type]:
     return {path: type_ for path, type_ in types.items() if path.startswith("$$")}
 
 
-def _assignments(fields: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
+def _assignments(fields: Mapping[str, object], prefix: str = "") -> dict[str, object]:
     """The values of $set or $project by their whole paths."""
-    found: dict[str, Any] = {}
+    found: dict[str, object] = {}
     for name, value in fields.items():
-        is_nested = isinstance(value, Mapping) and not has_operators(value)
-        found |= _assignments(value, f"{prefix}{name}.") if is_nested else {prefix + name: value}
+        if isinstance(value, Mapping) and not has_operators(value):
+            found |= _assignments(value, f"{prefix}{name}.")
+        else:
+            found[prefix + name] = value
     return found
 
 
@@ -59,7 +62,7 @@ class _Propagation:
         self._types_of = types_of
 
     def pipeline(self, pipeline: Pipeline, types: Types) -> tuple[Pipeline, Types]:
-        stages: list[Mapping[str, Any]] = []
+        stages: list[Mapping[str, object]] = []
         for stage in pipeline:
             ((name, argument),) = stage.items()
             new, after = self._stage(name, argument, ColumnOperands(types))
@@ -104,7 +107,7 @@ class _Propagation:
                 }
         return [{name: argument}], types
 
-    def _joined(self, name: str, argument: Any, operands: ColumnOperands) -> tuple[object, Types]:
+    def _joined(self, name: str, argument: str | Document, operands: ColumnOperands) -> tuple[object, Types]:
         if isinstance(argument, str):
             return argument, {**self._types_of(argument), **operands.types}
         source = argument.get("from", argument.get("coll"))
@@ -121,7 +124,7 @@ class _Propagation:
         return argument, _without(operands.types, argument["as"]) | within(argument["as"], found)
 
 
-def _assigned(name: str, argument: Mapping[str, Any], operands: ColumnOperands) -> Types:
+def _assigned(name: str, argument: Mapping[str, object], operands: ColumnOperands) -> Types:
     fields, types = _assignments(argument), operands.types
     flags = {
         path: bool(value) for path, value in fields.items() if name == "$project" and isinstance(value, int | float)
@@ -136,7 +139,7 @@ def _assigned(name: str, argument: Mapping[str, Any], operands: ColumnOperands) 
     return types
 
 
-def _grouped(argument: Mapping[str, Any], operands: ColumnOperands) -> _Rewritten:
+def _grouped(argument: Document, operands: ColumnOperands) -> _Rewritten:
     """Groups by sort keys, and finds extremes of pairs (sort key, value). A $set then takes the keys away."""
     group: dict[str, object] = {}
     restored: dict[str, object] = {}
@@ -154,11 +157,11 @@ def _grouped(argument: Mapping[str, Any], operands: ColumnOperands) -> _Rewritte
             restored[name] = {"$arrayElemAt": [f"${name}", 1]}
         else:
             group[name] = operands.expression(value)
-    stages: list[Mapping[str, Any]] = [{"$group": group}, {"$set": restored}]
+    stages: list[Mapping[str, object]] = [{"$group": group}, {"$set": restored}]
     return stages if restored else [{"$group": same_or(argument, group)}], operands.types_of(argument)
 
 
-def _partitioned(name: str, argument: Mapping[str, Any], operands: ColumnOperands) -> Types:
+def _partitioned(name: str, argument: Document, operands: ColumnOperands) -> Types:
     """The types after a stage that has no comparison by sort keys. Raises CommandNotSupported if it needs one."""
     order = [argument.get("groupBy"), *[f"${path}" for path in argument.get("sortBy") or ()]]
     parts = [argument.get("partitionBy"), *[f"${path}" for path in argument.get("partitionByFields") or ()]]

@@ -9,13 +9,15 @@ from typing import Any
 from phantomdb.core.values import Type
 from phantomdb.frontends.document.column_order import below, equated, ordered, refusal, within
 from phantomdb.frontends.document.filters.columns import ColumnOperands, same_or
+from phantomdb.frontends.document.stages.base import Pipeline
 from phantomdb.frontends.document.stages.column_types import in_column_types
 
+Update = Mapping[str, Any] | Pipeline
 ArrayFilters = Sequence[Mapping[str, object]] | None
 _POSITIONAL = re.compile(r"\.\$(?:\[(\w*)\])?")
 
 
-def typed_update(update: Any, operands: ColumnOperands) -> Any:
+def typed_update(update: Update, operands: ColumnOperands) -> Update:
     """Returns a valid update itself if it needs no change. Raises CommandNotSupported and BadValue."""
     if not isinstance(update, Mapping):
         return in_column_types(update, operands.types, lambda _name: {})
@@ -41,7 +43,7 @@ def _operand(operator: str, path: str, value: object, operands: ColumnOperands) 
     return operands.operand(path, value, is_ordered=operator in ("$min", "$max"))
 
 
-def typed_array_filters(update: Any, array_filters: ArrayFilters, operands: ColumnOperands) -> ArrayFilters:
+def typed_array_filters(update: Update, array_filters: ArrayFilters, operands: ColumnOperands) -> ArrayFilters:
     if not array_filters or not isinstance(update, Mapping):
         return array_filters
     types: dict[str, Type] = {}

@@ -14,7 +14,7 @@ import os
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable, Mapping
 from contextlib import asynccontextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, NoReturn, Self, TypeVar, Unpack, overload
 
 from phantomdb.client import api, statements
 from phantomdb.client.awaited.driver import ASYNCIO
@@ -77,7 +77,7 @@ class AsyncSnapshot(KeyReader, Awaited):
     async def __aexit__(self, *error: object) -> None:
         self._source.connection.close()
 
-    def __await__(self) -> Generator[Any, None, RemoteSnapshot]:
+    def __await__(self) -> Generator[object, None, RemoteSnapshot]:
         snapshot = yield from self._source.open().__await__()
         snapshot.connection.use(BLOCKING)
         return RemoteSnapshot(snapshot)
@@ -207,7 +207,7 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
         *,
         isolation: Isolation = "serializable",
         timeout_s: float = RUN_TIMEOUT_S,
-    ) -> Coroutine[Any, Any, T]:
+    ) -> Coroutine[object, None, T]:
         """Awaits `function(txn)` in a transaction, and retries after a conflict, like run() of phantomdb.connect(). It
         has the role and settings of the calling task, even if gather() or wait_for() runs it in another."""
         return self._run(function, isolation, timeout_s, self._source.current, self._source.inherited())

@@ -15,7 +15,7 @@ T = TypeVar("T")
 _EARLIER: ContextVar[tuple[asyncio.Task[None], ...]] = ContextVar("earlier", default=())  # see start_first()
 
 
-def start_first(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+def start_first(work: Coroutine[object, None, None]) -> asyncio.Task[None]:
     """Runs `work` in a task, for whose end the caller's later calls wait. So they keep the order of the program."""
     task = asyncio.create_task(work)
     task.add_done_callback(lambda done: done.cancelled() or done.exception())  # nobody may ask for its error

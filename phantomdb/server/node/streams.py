@@ -41,10 +41,12 @@ class Stream:
     next: Callable[[float], Any]
     close: Callable[[], object]
     is_closed: Callable[[], bool]
-    write: Callable[[Any], Any]
-    position_at: Callable[[int], Any] | None = None
-    about: Any = None
-    new_about: Callable[[], Any] | None = None  # gives `about` once more when DDL has changed it, else None
+    write: Callable[[Any], object]
+    position_at: Callable[[int], object] | None = None
+    about: object = None
+    new_about: Callable[[], list[object] | None] | None = (
+        None  # gives `about` once more when DDL has changed it, else None
+    )
 
     def item(self, timeout_s: float) -> Item:
         """A subscriber of a quiet table gets an answer without an item now and then, only for its position."""
@@ -108,7 +110,7 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
     raise InvalidArgument(f"there is no subscription {kind!r}")
 
 
-def _live(database: Database, session: Session, arguments: tuple[Any, ...]) -> Stream:
+def _live(database: Database, session: Session, arguments: tuple[object, ...]) -> Stream:
     query = session.frontend("sql").live(*arguments)
     query._form = document_rows
     told = query.names, query.types
