@@ -51,21 +51,20 @@ def probes(
     assembly: Assembly, access: Access, keys: OrderedKeys, document: Nearest, key: Nearest, layout: TableLayout
 ) -> list[Operator]:
     """The operators that precede the read; they give no rows. `document` decodes the fields of its row, and `key` does
-    not. A text that equals a shard key is not probed, since such a read must need only one group."""
+    not. A text that can only be a text has no other readings, so a read by such a shard key still needs one group."""
     is_sharded = bool(layout.table.spread_by)
-    is_by_shard_key = is_sharded and (access.index is None or access.index.is_primary)
     bound, found = access.low or access.high, list[Operator]()
     for position, value in enumerate(access.equal if bound is None else [*access.equal, bound.expression]):
         if position >= len(keys.types) or position == access.skipped or keys.types[position].kind is not Kind.ANY:
             continue
         kind, is_equal, own = value.type.kind, position < len(access.equal), list[Operator]()
-        if kind in _TIMES and not (is_by_shard_key and access.is_unique):
+        if kind in _TIMES:
             own += [
                 document(position, Constant(first), Constant(last), True)
                 for other, (first, last) in _TIMES.items()
                 if other is not kind
             ]
-        if (texts := list(_quoted(value))) and not (is_equal and is_by_shard_key):
+        if texts := list(_quoted(value)):
             slot = assembly.new_slot()
             readings = FunctionValue(partial(_other_readings, kind), assembly.expressions(texts), False)
             low = ColumnValue(slot) if is_equal or access.low else None

@@ -274,3 +274,23 @@ def test_no_reader_moves_the_time_of_a_view(db: phantomdb.Database, bound: str) 
             session.sql(f"SET ROLE {role}")
             assert session.sql("TABLE late UNION ALL TABLE above").fetchall() == [(5,), (5,)]
         assert session.sql("DELETE FROM late RETURNING _id").fetchall() == [(5,)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("key", ["_id", "k"])
+@pytest.mark.parametrize(
+    ("usual", "stray", "asked"),
+    [
+        (int, "'7'::text", "7"),
+        (str, "7", "7"),
+        (lambda n: datetime(2000 + n, 1, 1), "'2007-01-01'::text", "2007-01-01"),
+        (lambda n: datetime(2000 + n, 1, 1), "date '2007-01-01'", datetime(2007, 1, 1)),
+    ],
+)
+def test_a_shard_key_is_found_in_each_type_that_equals_a_value(key: str, usual: Any, stray: str, asked: object) -> None:
+    with twins_of() as twins:
+        db, query = twins.sharded, f"SELECT n FROM c WHERE {key} = ?"
+        db.create_collection("c", shard_key={key: "hashed"}).insert_many([{key: usual(n), "n": n} for n in range(300)])
+        assert db.sql(query, [asked]).fetchall() == [(7,)]
+        db.sql(f"INSERT INTO c ({key}, n) VALUES ({stray}, -1)")  # too few changes for a new sample
+        assert sorted(db.sql(query, [asked])) == [(-1,), (7,)]
