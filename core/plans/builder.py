@@ -137,16 +137,15 @@ def _as_deep(target: Type, text: str) -> Type:
 
 def _is_list(expression: plan.Expression, target: Type) -> bool:
     """Whether the expression is a list parameter that stands for the target. A Python list can be an array or JSON, and
-    one of texts can be an array or a multirange of the types whose Python classes are passed as texts."""
+    one of texts can be a multirange, or an array of any type that a single text can be."""
     element = expression.type.element
     if not isinstance(expression, plan.Parameter) or element is None:
         return False
-    has_texts = element.is_text or element.kind is Kind.NULL
-    return target.is_json or (
-        has_texts
-        and target.innermost.data_type.typtype in ("r", "m")
-        and (coercion.can_cast(expression.type, target, Context.EXPLICIT))
+    has_texts, inner = element.is_text or element.kind is Kind.NULL, target.innermost
+    is_read = inner.data_type.typtype in ("r", "m") or (
+        element.is_text and not inner.is_json and not coercion.can_cast(expression.type, target, Context.ASSIGNMENT)
     )
+    return target.is_json or (has_texts and is_read and coercion.can_cast(expression.type, target, Context.EXPLICIT))
 
 
 class RowParts(NamedTuple):
@@ -591,6 +590,7 @@ class Builder:
         takes_arrays = Like.ARRAY in patterns or (
             resolved.overload.operation in COMPARING and bool(arguments) and arguments[0].type.element is not None
         )
+        takes_arrays |= resolved.overload.operation is Operation.COALESCE and any(type_.element for type_ in types)
         if takes_arrays and (typed := self._with_typed_lists(arguments)) is not None:
             return self._resolved(name, typed, position)
         operands = list(arguments)
@@ -627,6 +627,9 @@ class Builder:
         is_list = [isinstance(item, plan.Parameter) and item.type.element == TEXT for item in arguments]
         inner = [item.type.innermost for item in arguments]
         own = next((type_ for type_ in inner if not type_.is_primitive and type_.enumeration is None), None)
+        if own is None and any(is_list):  # beside an array of labels or dates
+            texts, arrays = arguments[is_list.index(True)], [item.type for item in arguments if item.type.element]
+            own = next((type_.innermost for type_ in arrays if _is_list(texts, type_)), None)
         if own is None or not any(is_list) or self.keeps_text_beside(own):
             return None
         return [self.cast(item, array(own)) if is_it else item for item, is_it in zip(arguments, is_list, strict=True)]

@@ -127,3 +127,14 @@ def test_zoned_moments_and_times_are_converted_or_refused(tmp_path: Path) -> Non
         assert db.sql("SELECT DISTINCT at, clock FROM event").fetchall() == [
             (datetime.datetime(2023, 12, 31, 19, tzinfo=datetime.UTC), datetime.time(10))
         ]
+
+
+def test_a_list_of_texts_is_an_array_of_labels_or_dates_where_one_is_expected() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TYPE size AS ENUM ('small', 'large'); CREATE TABLE shirt (sizes size[], days date[])")
+        db.sql("INSERT INTO shirt VALUES (?, ?)", [["small", None], ["2024-01-31"]])
+        db.sql("UPDATE shirt SET sizes = coalesce(?, sizes) || ?", [["small"], ["large"]])
+        query = "SELECT sizes FROM shirt WHERE sizes < ? AND days = ?"
+        assert db.sql(query, [["large"], ["2024-1-31"]]).scalar() == ["small", "large"]
+        with pytest.raises(phantomdb.errors.QueryError, match="invalid input value for enum"):
+            db.sql("UPDATE shirt SET sizes = ?", [["huge"]])
