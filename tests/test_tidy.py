@@ -47,6 +47,7 @@ BELOW_EXTENSIONS = {
         "core.errors.statements",
     ),
     "core/_ext/rows/call_checks": ("core.support.system", "core.support.watchdog"),
+    "core/_ext/storage/keyspace": ("core.support.blocks",),
     "core/_ext/storage/transactions/transaction": ("core.errors",),
     "core/_ext/wire/field_reader": ("core.errors.statements", "core.support.encodings"),
     "core/_ext/wire/field_writer": ("core.errors.statements",),

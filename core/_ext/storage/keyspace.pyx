@@ -28,9 +28,8 @@ from .status cimport BUSY, CORRUPTION, NO_OFFSET, SNAPSHOT_CLOSED, TOO_LARGE, fa
 from .value_log.values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read, value_log_sync
 from .tree.view cimport View, view_changed_range, view_get, view_prefetch
 
+cdef object INNERMOST                # a C variable, which the import sets: every call reads it
 from phantomdb.core.support.blocks import INNERMOST
-
-cdef object innermost_block = INNERMOST
 
 cdef enum:
     ENTRY_BYTES = 96                 # a memtable's maximum overhead per write
@@ -235,7 +234,7 @@ cdef object read_key(Engine engine, uint8_t prefix, object key, uint64_t snapsho
 cdef inline object keys_of_block(Reader keys):
     """The keys of the transaction whose block encloses a call of `db.kv`, or None. `db.kv` overrides
     `_keys_of_block()`; the engine's own keyspaces and all snapshots stay out of blocks."""
-    if get_value(innermost_block) is None or type(keys) is KeySpace or not isinstance(keys, KeySpace):
+    if get_value(INNERMOST) is None or type(keys) is KeySpace or not isinstance(keys, KeySpace):
         return None
     return keys._keys_of_block()
 
