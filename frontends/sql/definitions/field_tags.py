@@ -87,7 +87,7 @@ def _may_take_name(catalog: Catalog, table: Table, key: ForeignKey) -> bool:
                 names.append(item.name)
         if (
             re.search(r".via.|object$", wanted)
-            or any("@" in other.comment for one in referring for other in (one, *one.foreign_keys))
+            or any("@" in one.comment or any("@" in key.comment for key in one.foreign_keys) for one in referring)
             or any(
                 wanted.startswith(name) and re.fullmatch(_ENDING, wanted[len(name) :]) for name in map(letters, names)
             )
