@@ -10,7 +10,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, groupby, islice
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from msgspec import Struct
 
@@ -19,9 +19,18 @@ from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.values import MISSING, Document
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.document.storage.documents import Documents, Match
+    from phantomdb.frontends.document.filters.columns import ColumnOperands
 
 SHORT_RUN = 8  # reading so many documents costs about as much as the seeks
+
+
+class _Match(Protocol):
+    @property
+    def document(self) -> Document: ...
+
+
+M = TypeVar("M", bound=_Match)
+_Sorter = Callable[[Iterator[M], Callable[[M], object]], Iterator[M]]  # one that spills
 
 
 class Ties(Struct, frozen=True):
@@ -32,12 +41,12 @@ class Ties(Struct, frozen=True):
     sort: Sequence[tuple[str, int]]
     has_unordered: Callable[[Sequence[object]], bool] | None
 
-    def in_order(self, documents: Documents, matches: Iterator[Match]) -> Iterator[Match]:
+    def in_order(self, matches: Iterator[M], operands: ColumnOperands, sorter: _Sorter[M]) -> Iterator[M]:
         """The matches of the index, in the order of the sort."""
-        sort = list(documents.table.operands.sort(self.sort))
+        sort = list(operands.sort(self.sort))
         fields, whole = [_of_match(compile_sort_key([item])) for item in sort], _of_match(compile_sort_key(sort))
 
-        def ordered(rest: Iterator[Match], count: int) -> Iterator[Match]:
+        def ordered(rest: Iterator[M], count: int) -> Iterator[M]:
             """`rest` is in the order of the first `count` fields."""
             for _, run in groupby(rest, fields[count - 1]):
                 head = list(islice(run, SHORT_RUN))
@@ -46,7 +55,7 @@ class Ties(Struct, frozen=True):
                     continue
                 tied = chain(head, run)  # noqa: B031 - it goes on behind the head
                 if not self._is_next_in_order(head[0].document, count):
-                    yield from documents.sorted(tied, whole)
+                    yield from sorter(tied, whole)
                 else:
                     yield from tied if count + 1 == len(sort) else ordered(tied, count + 1)
 
@@ -65,5 +74,5 @@ class Ties(Struct, frozen=True):
         return not self.has_unordered([None if value is MISSING else value for value in found])
 
 
-def _of_match(key: Callable[[Document], Any]) -> Callable[[Match], Any]:
+def _of_match(key: Callable[[Document], object]) -> Callable[[_Match], Any]:
     return lambda match: key(match.document)

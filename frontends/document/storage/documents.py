@@ -124,7 +124,7 @@ class Documents:
         if not sort or access.is_sorted:
             self.first_batch = min(limit or FIRST_BATCH, FIRST_BATCH)
             matches = self.read(access, filter_)
-            return matches if access.ties is None else access.ties.in_order(self, matches)
+            return matches if access.ties is None else access.ties.in_order(matches, self.table.operands, self.sorted)
         key = compile_sort_key(self.table.operands.sort(sort))
         wanted = [path.partition(".")[0] for path, _ in sort]
         return self.sorted(self.read(access, filter_, wanted), lambda match: key(match.document), limit)
