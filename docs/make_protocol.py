@@ -159,7 +159,9 @@ their arguments are PyMongo's, and their results [objects](protocol-values.md#va
 
 `subscribe` is answered with `done` subscription, about; its rows above describe the items. The server answers `item`
 when there is one or the seconds have passed, so a subscription needs its own connection. An answer
-without an item has the position to resume after, at least four times in `retention_s`.
+without an item has the position to resume after, at least four times in `retention_s`. Beside an item of `live`, that
+place has the new `about` if DDL has changed the columns. In rows of subscriptions `json` is parsed, a vector is a list
+and a `tsvector` a text. If a key has a range or an `hstore`, an entry with the table's negated id has the key's types.
 
 {table("Administration")}
 
