@@ -27,9 +27,10 @@ from msgspec.structs import replace
 from phantomdb.core._ext.storage.control import COMPACT
 from phantomdb.core._ext.storage.sstable.writer import write_table
 from phantomdb.core._ext.storage.tree.ingest import IngestWriter
-from phantomdb.core.errors import StorageError
+from phantomdb.core.errors import PhantomError, StorageError, SyncFailed
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.locks.holder import LockHolder
+from phantomdb.core.storage.manifest import Manifest
 from phantomdb.core.storage.tree import TableMeta, overlapping, table_meta
 from phantomdb.core.support import stopping
 
@@ -143,9 +144,9 @@ def _install(
     ranges: Sequence[tuple[bytes, bytes]] = (),
     lock: Callable[[], None] | None = None,
 ) -> int:
-    """Installs the writer's tables and returns their timestamp. If they were certainly not installed, they are removed;
-    if that is uncertain, the next change of the manifest decides. `ranges`: internal keys to delete below the new
-    ones. `lock` is called when no other ingest can come in between any more."""
+    """Installs the writer's tables and returns their timestamp. After an error they are removed, unless the manifest
+    may name them. `ranges`: internal keys to delete below the new ones. `lock` is called when no other ingest can come
+    in between any more."""
     store, control = background.store, background.store.control
     background.ingested_tables += len(writer.tables)
     background.ingested_bytes += sum([table["file_size"] for table in writer.tables])
@@ -170,7 +171,7 @@ def _install(
                     with store.mutex:
                         installing = True
                         tables = [_placed(background, _meta(table, timestamp)) for table in writer.tables]
-                        store.change(added=[*tables, *deletes])
+                        _record(store, [*tables, *deletes])
                     edges = [*filter(None, (writer.first, writer.last)), *(key for pair in ranges for key in pair)]
                     first, last = min(edges), max(edges)
                 finally:  # a reserved timestamp must always become visible
@@ -188,6 +189,31 @@ def _install(
     background.set_pressure()
     control.wake_workers(COMPACT)
     return timestamp
+
+
+def _record(store: StoreFiles, added: Sequence[TableMeta]) -> None:
+    """The commit point: adds the tables to the manifest; requires store.mutex. Raises SyncFailed if they may be there
+    after a restart; any other error means that they will not. While that is in doubt writing stops, since later commits
+    would miss rows that then come before them."""
+    before = store.manifest.tree
+    try:
+        store.change(added=added)
+    except PhantomError as error:
+        if store.manifest.tree is before and _withdraw(store, added[0]):
+            raise
+        store.control.stop_writes()
+        raise SyncFailed(path=error.path, errno=error.errno) from error
+
+
+def _withdraw(store: StoreFiles, table: TableMeta) -> bool:
+    """Replaces the manifest if a failed edit has left `table` in it. Returns whether the table is certainly absent."""
+    try:
+        levels = Manifest.read(store.file_system, store.directory).tree.partitions[table.partition]
+        if any(other.number == table.number for level in levels for other in level):
+            store.manifest.roll()
+    except PhantomError:
+        return False
+    return True
 
 
 def _meta(properties: TableProperties, timestamp: int) -> TableMeta:

@@ -129,7 +129,7 @@ MUTATIONS = {
         "core/storage/ingest.py",
         "if not installing:",
         "if True:",
-        "tests/core/storage/test_ingest.py::test_a_manifest_that_cannot_be_written",
+        "tests/core/storage/test_ingest.py::test_an_edit_that_cannot_be_synced_or_withdrawn_says_commit_unknown",
     ),
     "an ingest goes below tables that it overlaps": Mutation(
         "core/storage/ingest.py",

@@ -82,6 +82,8 @@ class EngineControl:
         (None: the ingest failed). Commits must be paused, and all older ones must be on disk."""
     def refuse_writes(self) -> None:
         """Refuses all writes from now on: the database is read-only."""
+    def stop_writes(self) -> None:
+        """Refuses all writes from now on, because what the disk has kept is unknown."""
     def sync_commits(self) -> None:
         """Returns when everything committed before the call is on disk."""
     def prepare_log(self) -> None:

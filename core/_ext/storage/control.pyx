@@ -427,6 +427,10 @@ cdef class EngineControl:
         """Refuses all writes from now on: the database is read-only."""
         store_u32(&self.engine.failed, <uint32_t> READ_ONLY)
 
+    def stop_writes(self):
+        """Refuses all writes from now on, because what the disk has kept is unknown."""
+        store_u32(&self.engine.failed, 1)
+
     def sync_commits(self):
         """Returns when everything committed before the call is on disk."""
         cdef Engine engine = self.engine

@@ -16,6 +16,7 @@ from hypothesis import strategies as st
 import phantomdb
 from phantomdb.core.database import Database
 from phantomdb.core.errors import (
+    CommitUnknown,
     DatabaseClosed,
     DiskFull,
     FeedLost,
@@ -23,6 +24,7 @@ from phantomdb.core.errors import (
     LimitExceeded,
     RetryableConflict,
     StorageError,
+    WritesStopped,
 )
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 
@@ -538,7 +540,7 @@ def test_a_crash_at_every_step_of_an_ingest_leaves_all_or_nothing(partitions: in
 
 @pytest.mark.parametrize("operation", ["sync", "pwrite"])
 def test_a_manifest_that_cannot_be_written(operation: str) -> None:
-    """Nobody knows whether the edit is on disk; the tables must stay until that is settled."""
+    """The error says that nothing was added, so no crash may bring the pairs back."""
     memory = MemoryFileSystem()
     disk = FaultyFileSystem(memory)
     db = opened(disk)
@@ -550,7 +552,7 @@ def test_a_manifest_that_cannot_be_written(operation: str) -> None:
     assert db.kv.get(b"a") == b"old"
     for mode in ("lost", "kept", "torn"):
         with opened(memory.crash_image(mode, 3)) as crashed:  # type: ignore[arg-type]
-            assert dict(crashed.kv.scan()) in ({b"a": b"old"}, {b"a": b"new", b"b": b"1"})
+            assert dict(crashed.kv.scan()) == {b"a": b"old"}
     db.kv.put(b"c", b"1")
     assert db.ingest([(b"a", b"newer"), (b"b", b"2")]) == 2
     assert dict(db.kv.scan()) == {b"a": b"newer", b"b": b"2", b"c": b"1"}
@@ -558,6 +560,44 @@ def test_a_manifest_that_cannot_be_written(operation: str) -> None:
     with opened(disk) as db:
         assert dict(db.kv.scan()) == {b"a": b"newer", b"b": b"2", b"c": b"1"}
         db.verify()
+
+
+def commit_spilled(db: Database, pairs: list[tuple[bytes, bytes]]) -> None:
+    with db.transaction() as txn:
+        for pair in pairs:
+            txn.kv.put(*pair)
+
+
+@pytest.mark.parametrize("add", [Database.ingest, commit_spilled])
+def test_an_edit_that_cannot_be_synced_or_withdrawn_says_commit_unknown(add: Any) -> None:
+    memory = MemoryFileSystem()
+    disk, pairs = FaultyFileSystem(memory), [(key(number), b"x" * 60) for number in range(5000)]
+    with opened(disk) as db:
+        db.flush()  # or that of the ingest would fail first
+        disk.fail("sync", "MANIFEST", count=None)
+        with pytest.raises(CommitUnknown) as caught:
+            add(db, pairs)
+        assert (caught.value.code, caught.value.errno) == ("commit_unknown", errno.EIO)
+        disk.heal()
+        with pytest.raises(WritesStopped) as refused:  # it would not have seen pairs that a crash puts before it
+            db.kv.put(b"later", b"")
+        assert refused.value.code == "writes_stopped"
+        for mode, expected in (("lost", []), ("kept", pairs)):
+            with opened(memory.crash_image(mode)) as crashed:  # type: ignore[arg-type]
+                assert list(crashed.kv.scan()) == expected
+
+
+def test_a_disk_that_is_full_at_the_manifest_adds_nothing_and_writing_resumes() -> None:
+    disk = FaultyFileSystem(MemoryFileSystem())
+    with opened(disk) as db:
+        db.flush()
+        disk.fail("pwrite", "MANIFEST", errno=errno.ENOSPC, count=None, short_write=True)
+        for _ in range(2):  # the second begins a new manifest
+            with pytest.raises(DiskFull):
+                db.ingest([(b"a", b"1")])
+        disk.heal()
+        db.ingest([(b"b", b"2")])
+        assert list(db.kv.scan()) == [(b"b", b"2")]
 
 
 def test_a_full_disk_adds_nothing() -> None:
