@@ -14,6 +14,8 @@ const CONNECT_MS = 10_000;
 const PING_MS = 250, PONG_MS = 750;
 const IN_BULK = ["many", "documents", "kv"]; // the calls that may be sent as a file
 const HOLDS_STATE = 4, NEW_ROUTES = 32; // bits of an answer's state
+const NO_NUMBER = "currval() and lastval() know no numbers of earlier calls, since callers share connections: "
+  + "use INSERT ... RETURNING, or transaction()";
 
 export interface CallOptions {
   /** Stops the call on the server; its promise is rejected with `statement_cancelled`. */
@@ -83,8 +85,10 @@ export class Connection {
       this.socket.ipv6 = endpoint.startsWith("tcp://[");
       this.socket.connect(endpoint);
       const { session, settings } = this;
+      // All callers share the session, so it is a borrowed one: it keeps nobody's numbers for currval().
       const greeting = {
-        version: VERSION, key, database, unreachable, ...identity, ...(session && { session, settings }),
+        version: VERSION, key, database, unreachable, ...identity,
+        ...(session && { session, settings, borrowed: true }),
       };
       const about = (await this.ask(0, "hello", [greeting]))[1] as About;
       if (TOO_OLD.test(about.server ?? "")) {
@@ -177,6 +181,7 @@ export class Connection {
       if (fields.code === "not_leader" || fields.code === "commit_unknown") {
         return this.lose(lost(fields.message, new PhantomError(fields)));
       }
+      if (fields.code === "own_session_needed") fields.message = NO_NUMBER;
       this.state = (fields.state ?? 0) & 3;
       this.waiting.get(number)?.reject(new PhantomError(fields));
     } else {

@@ -245,6 +245,32 @@ test("a function that was slow once holds its reads when it is fast again", asyn
   assert.deepEqual((await db.sql("SELECT n FROM pair ORDER BY id")).values, [[3], [1]]);
 });
 
+test("currval() never gives the number of another caller", async () => {
+  await db.sql("CREATE TABLE ticket (id serial PRIMARY KEY, who text)");
+  const insert = "INSERT INTO ticket (who) VALUES ('ann')", read = "SELECT currval('ticket_id_seq')";
+  const takers = [
+    () => db.sql(insert),
+    () => db.executeMany("INSERT INTO ticket (who) VALUES (?)", [["ben"]]),
+    () => db.graphql('mutation { insertTicket(rows: {who: "cy"}) { id } }'),
+    () => db.collection("ticket").insertOne({ who: "cy" }),
+    () => db.copyFrom("COPY ticket (who) FROM STDIN", "di\n"),
+    () => db.sql("SELECT nextval('ticket_id_seq') / 0").catch(() => {}),
+    () => db.transaction((txn) => txn.sql(insert)),
+  ];
+  for (const take of [...takers, ...takers]) {
+    await take();
+    for (const text of [read, "SELECT lastval()"]) {
+      await assert.rejects(db.sql(text), { sqlstate: "55000" });
+      await assert.rejects(db.transaction((txn) => txn.sql(text)), { sqlstate: "55000" });
+    }
+  }
+  assert.deepEqual((await db.sql(`${insert}; ${read}`)).values, [[15]]);
+  await Promise.all(Array.from({ length: 30 }, () => db.transaction(async (txn) => {
+    const { values } = await txn.sql(`${insert} RETURNING id`);
+    assert.deepEqual((await txn.sql(read)).values, values);
+  })));
+});
+
 test("subscriptions", async () => {
   await db.sql("CREATE TABLE bird (id integer PRIMARY KEY, name text)");
   await db.sql("INSERT INTO bird VALUES (1, 'wren'), (2, 'owl')");

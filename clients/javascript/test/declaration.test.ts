@@ -16,7 +16,7 @@ const ELSEWHERE = {
   route: "only with sharded tables: routes.test.ts",
   collection_route: "the same",
   isolation: "SET default_transaction_isolation does it for all connections",
-  lend: "borrowed sessions change where a statement runs, not what it can do",
+  lend: "its sessions are borrowed ones from hello to their end",
   keep: "the same",
   settings: "a transaction of this client has no feeds",
 };

@@ -222,8 +222,10 @@ class Calls(SessionCalls):
                 if is_repeated and answer[0] == Rows.status and (settings := Rows(*answer[1:]).settings) is not None:
                     self.sql.execute("RESET ALL")  # the call made them in the session that is gone
                     self._configure(settings)
-                return answer
-            return call(*arguments).wire()
+            else:
+                answer = call(*arguments).wire()
+            self.take_values()  # those that this answer has no place for must not reach the session's next borrower
+            return answer
         except (NotLeader, CommitUnknown, RetryableConflict, StatementCancelled) as error:
             self._drop_download()
             is_refusal = is_lost and isinstance(error, RetryableConflict) and not error.is_partly_committed
