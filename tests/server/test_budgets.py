@@ -22,6 +22,7 @@ from phantomdb.server import keys
 from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.admission.turns import Turn, Turns
 from phantomdb.server.graphql import reruns
+from phantomdb.server.routes import documents
 from phantomdb.server.users.exposure import ROUTES
 from phantomdb.server.users.user import User
 from tests.support.server.served import Client, served
@@ -181,6 +182,16 @@ def test_a_refused_update_changes_nothing(tight: Client) -> None:
     assert code_of(tight.post("/collections/line/update_many", json=body, headers=ADA).json()) == EXCEEDED
     assert tight.service.database.sql("SELECT count(body) FROM line").fetchall() == [(0,)]
     assert tight.post("/collections/line/update_one", json=body, headers=ADA).json()["modified_count"] == 1
+
+
+def test_a_call_whose_answer_is_refused_says_commit_unknown(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
+    client = serve(user_memory_bytes=BUDGET_BYTES)
+    path, body = "/collections/line/update_one", {"filter": {"_id": 1}, "update": {"$set": {"body": "kept"}}}
+    monkeypatch.setattr(documents, "encode", lambda _answer: b" " * (2 * BUDGET_BYTES))
+    answer = client.post(path, json=body, headers=ADA)
+    assert (answer.status_code, code_of(answer.json())) == (504, "commit_unknown")
+    assert client.service.database.sql("SELECT body FROM line WHERE id = 1").scalar() == "kept"
+    assert code_of(client.post(path, json=body | {"filter": {"_id": 0}}, headers=ADA).json()) == EXCEEDED
 
 
 def test_decoding_counts_on_each_way_in(tight: Client) -> None:
