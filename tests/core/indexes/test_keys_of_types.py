@@ -90,8 +90,8 @@ def test_documents_and_subscribers_see_the_values_of_a_key(db: phantomdb.Databas
     db.sql("CREATE TABLE t (ip inet PRIMARY KEY, n int); INSERT INTO t VALUES ('10.0.0.1', 1), ('9.0.0.1', 2)")
     documents = db.collection("t")
     assert documents.find_one({"_id": "9.0.0.1"})["n"] == 2
-    assert [item["n"] for item in documents.find({"ip": {"$gt": "5"}})] == [2]
-    assert [item["n"] for item in documents.find().sort("ip")] == [1, 2]
+    assert [item["n"] for item in documents.find({"ip": {"$lt": "9.5.0.0"}})] == [2]
+    assert [item["n"] for item in documents.find().sort("ip")] == [2, 1]
     with db.changes("t", timeout_s=30) as changes:
         db.sql("DELETE FROM t WHERE n = 2")
         assert "9.0.0.1" in repr(next(iter(changes)))

@@ -575,7 +575,7 @@ def test_a_record_over_the_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> 
 @pytest.mark.parametrize(
     ("name", "text", "error"),
     [
-        ("FORMAT", b"8\nPhantomDB", NewerFormat),
+        ("FORMAT", b"9\nPhantomDB", NewerFormat),
         ("FORMAT", b"999999999", NewerFormat),
         ("FORMAT", b"0\n", CorruptionError),
         ("FORMAT", b"", CorruptionError),
