@@ -46,6 +46,15 @@ def read_number(text: str) -> Decimal:
     return value if value else value.copy_abs()
 
 
+def read_fraction(text: str) -> float | Decimal:
+    """A JSON number with a point or an exponent: a double, unless the shortest text of that double is another number.
+    Raises ValueError beyond the range of doubles."""
+    number = float(text)
+    if math.isinf(number) or (not number and text.lower().partition("e")[0].strip("-0.")):
+        raise ValueError("a number is out of range")
+    return number if not number or Decimal(text) == Decimal(repr(number)) else read_number(text)
+
+
 def read_int(text: str) -> int | Decimal:
     return int(text) if len(text) < _SHORT_NUMBER else read_number(text)
 

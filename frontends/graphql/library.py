@@ -8,18 +8,40 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from graphql import GraphQLArgument, GraphQLError, GraphQLScalarType, ValueNode, specified_rules, version_info
 
 if TYPE_CHECKING or version_info >= (3, 3):
-    from graphql import GraphQLDefaultInput
+    from decimal import Decimal
+
+    from graphql import (
+        ConstValueNode,
+        FloatValueNode,
+        GraphQLDefaultInput,
+        ListValueNode,
+        NameNode,
+        ObjectFieldNode,
+        ObjectValueNode,
+    )
     from graphql.execution.values import (
         VariableValues,
         get_argument_values,
         get_directive_values,
         get_variable_values,
     )
+    from graphql.utilities.value_to_literal import default_scalar_value_to_literal
+
+    def _literal_of(value: object) -> ConstValueNode:
+        """A variable inside a JSON literal becomes a literal too, and graphql-core knows no Decimal."""
+        if isinstance(value, Decimal) and value.is_finite():
+            return FloatValueNode(value=str(value))
+        if isinstance(value, dict):
+            fields = [ObjectFieldNode(name=NameNode(value=key), value=_literal_of(one)) for key, one in value.items()]
+            return cast("ConstValueNode", ObjectValueNode(fields=tuple(fields)))
+        if isinstance(value, list):
+            return cast("ConstValueNode", ListValueNode(values=tuple(map(_literal_of, value))))
+        return default_scalar_value_to_literal(value)
 
     def scalar_type(
         name: str,
@@ -33,6 +55,7 @@ if TYPE_CHECKING or version_info >= (3, 3):
             name,
             coerce_input_value=read,
             coerce_input_literal=lambda node: read_literal(node, None),
+            value_to_literal=_literal_of,
             description=description,
             specified_by_url=url,
         )

@@ -9,8 +9,8 @@ the cost. Which constants become variables, and of which types, is decided once 
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Hashable, Iterator, Sequence
+from decimal import Decimal
 from itertools import accumulate
 from typing import Any, NamedTuple
 
@@ -52,6 +52,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import BIGINT, NUMERIC
+from phantomdb.core.values.json import read_fraction
 from phantomdb.frontends.graphql.errors import RequestError
 from phantomdb.frontends.graphql.operations import NODE_BYTES, Operation, operations_of, uses
 from phantomdb.frontends.graphql.schema.builder import Schema
@@ -280,13 +281,9 @@ def _string(text: str) -> str:
     return Lexer(Source(text)).advance().value or ""
 
 
-def _number(text: str) -> int | float:
-    """Raises ValueError for one that is too large; validation then reports it."""
-    if text.lstrip("-").isdecimal():
-        return int(text)
-    if math.isinf(number := float(text)):
-        raise ValueError(text)
-    return number
+def _number(text: str) -> int | float | Decimal:
+    """Raises ValueError for one that is out of range; validation then reports it."""
+    return int(text) if text.lstrip("-").isdecimal() else read_fraction(text)
 
 
 # How numbers of each scalar are read. BigInt and Decimal keep their digits.

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from graphql import (
@@ -65,7 +66,7 @@ from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD, WHOLE_RO
 from phantomdb.frontends.graphql.planning.slots import with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.enums import lenient
-from phantomdb.frontends.graphql.schema.floats import FiniteFloatsRule
+from phantomdb.frontends.graphql.schema.floats import FiniteFloatsRule, with_floats
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
@@ -167,15 +168,17 @@ class Operation:
         the parameters. May raise RequestError."""
         if not self.definition.variable_definitions:
             return _NO_VARIABLES, _NO_VARIABLES, (), []
-        values = get_variable_values(self.schema.graphql, self.definition.variable_definitions, dict(inputs), 10)
+        schema, definitions = self.schema.graphql, self.definition.variable_definitions
+        types = {node.variable.name.value: type_from_ast(schema, node.type) for node in definitions}
+        values = get_variable_values(schema, definitions, dict(inputs), 10)
+        if isinstance(values, list):  # a Decimal for a Float is too rare to look for it in every request
+            with suppress(RecursionError):
+                rounded = {name: with_floats(value, types.get(name)) for name, value in inputs.items()}
+                values = get_variable_values(schema, definitions, rounded, 10)
         if isinstance(values, list):
             raise RequestError(
                 values if self.schema.limits.introspection else without_suggestions(values), BAD_USER_INPUT
             )
-        types = {
-            node.variable.name.value: type_from_ast(self.schema.graphql, node.type)
-            for node in self.definition.variable_definitions
-        }
         parameters: list[object] = []
         slotted, structure = {}, []
         for name, value in values.coerced.items():

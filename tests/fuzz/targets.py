@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from uuid import UUID
 
 import phantomdb
-from phantomdb.core._ext.text import csv_records, graphql_text, hstore_text, json_parsing, sql_text
+from phantomdb.core._ext.text import csv_records, graphql_text, hstore_text, json_fractions, json_parsing, sql_text
 from phantomdb.core._ext.wire.field_reader import binary_rows, text_rows
 from phantomdb.core.database import Database
 from phantomdb.core.errors import PhantomError
@@ -72,6 +72,8 @@ def text_of(data: bytes) -> str:
 
 @target(rb'{"a": [1, -2.50, 3e2, true, null], "b\n": {"": "\u00e9\ud83d\ude00"}, "a": 12345678901234567890}', b'["x"]')
 def json_texts(data: bytes) -> None:
+    numbers = json_fractions.long_fractions(data)
+    assert numbers.count(b",") == numbers.count(b"e")
     text = text_of(data)
     if (usual := json_parsing.read_usual(text)) is not None:
         assert usual == json.loads(text, parse_float=Decimal)

@@ -65,7 +65,7 @@ from phantomdb.frontends.graphql.planning.conditions import Slot
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.comments import READ, tags_of
 from phantomdb.frontends.graphql.schema.model import Entity, column_names
-from phantomdb.frontends.graphql.schema.scalars import scalar_of, shape_of
+from phantomdb.frontends.graphql.schema.scalars import scalar_of, shape_in_json
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -333,7 +333,7 @@ class _RowWriter:
         if cached_table is not table or shape is None:
             shape = ObjectShape(
                 [
-                    (name, index, WHOLE_ROW, shape_of(column.type), True)
+                    (name, index, WHOLE_ROW, shape_in_json(column.type), True)
                     for index, (name, column) in enumerate(zip(column_names(table), table.columns, strict=True))
                     if row[index] is not HIDDEN and READ not in tags_of(column.comment).omitted
                 ]

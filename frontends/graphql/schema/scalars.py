@@ -40,6 +40,8 @@ from graphql import (
     GraphQLScalarType,
     GraphQLString,
     IntValueNode,
+    ListValueNode,
+    ObjectValueNode,
     StringValueNode,
     ValueNode,
     value_from_ast_untyped,
@@ -49,6 +51,7 @@ from msgspec import Struct
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.types.ranges.values import Multirange, Range
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -73,7 +76,7 @@ from phantomdb.core.values import (
     array,
 )
 from phantomdb.core.values.casts import caster
-from phantomdb.core.values.json import write_json
+from phantomdb.core.values.json import read_fraction, write_json
 from phantomdb.core.values.json_outputs import encode_document
 from phantomdb.frontends.graphql.library import scalar_type
 
@@ -163,6 +166,20 @@ def _json_value(value: Any) -> Any:
     return JSON_NULL if value is None else value
 
 
+def _json_literal(node: ValueNode, variables: dict[str, object] | None) -> object:
+    """value_from_ast_untyped(), but a number keeps its digits."""
+    if isinstance(node, ObjectValueNode):
+        return {field.name.value: _json_literal(field.value, variables) for field in node.fields}
+    if isinstance(node, ListValueNode):
+        return [_json_literal(item, variables) for item in node.values]
+    try:
+        return (
+            read_fraction(node.value) if isinstance(node, FloatValueNode) else value_from_ast_untyped(node, variables)
+        )
+    except ValueError as error:
+        raise GraphQLError(f"JSON cannot represent it: {error}", node) from None
+
+
 _BIG_INT = _scalar("BigInt", BIGINT, "A whole number of 64 bits, written as a string.", (int,), from_number=True)
 _DECIMAL = _scalar("Decimal", NUMERIC, "An exact decimal number, written as a string.", (Decimal,), from_number=True)
 _BYTES = scalar_type(
@@ -183,7 +200,7 @@ _DATE_TIME = _scalar(
 _DURATION = _scalar("Duration", INTERVAL, "A span of time as ISO 8601 writes it: P1Y2M3DT4H5M6S.", (Interval,))
 _UUID = _scalar("UUID", UUID_TYPE, "A UUID.", (UUID,), "https://tools.ietf.org/html/rfc4122")
 JSON_SCALAR = scalar_type(
-    "JSON", _json_value, lambda node, variables: _json_value(value_from_ast_untyped(node, variables)), "Any JSON value."
+    "JSON", _json_value, lambda node, variables: _json_value(_json_literal(node, variables)), "Any JSON value."
 )
 
 
@@ -265,6 +282,25 @@ def input_type(type_: Type) -> Type:
 def shape_of(type_: Type) -> JsonShape:
     """How a value of the type is written."""
     return scalar_of(type_).shape if type_.element is None else ListShape(shape_of(type_.element), True)
+
+
+def shape_in_json(type_: Type) -> JsonShape:
+    """How a value of the type is written inside the scalar JSON, where NaN and infinity are strings, not errors."""
+    if type_.element is not None:
+        return ListShape(shape_in_json(type_.element), True)
+    return ConvertedShape(type_.data_type.to_json, _JSON_SHAPE, True) if type_.kind is Kind.FLOAT else shape_of(type_)
+
+
+def as_generated(document: object) -> object:
+    """A document of a program, with its intervals and ranges as generated fields write them. JSON's encoder would show
+    their insides."""
+    if isinstance(document, Interval):
+        return _duration(document)
+    if isinstance(document, dict):
+        return {name: as_generated(item) for name, item in document.items()}
+    if isinstance(document, list | tuple):
+        return list(map(as_generated, document))
+    return str(document) if isinstance(document, Range | Multirange) else document
 
 
 def loose_shape_of(type_: Type) -> JsonShape:

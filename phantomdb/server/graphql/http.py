@@ -165,7 +165,7 @@ async def _read(service: Service, request: Request) -> GraphqlRequest | list[Gra
         if request.method != "POST":
             parameters: dict[str, Any] = {name: value for name, value in request.query_params.items() if value}
             for name in parameters.keys() & {"variables", "extensions"}:
-                parameters[name] = msgspec.json.decode(parameters[name])
+                parameters[name] = decode_typed(_value_decoder, parameters[name].encode())
             return msgspec.convert(parameters, GraphqlRequest)
         media_type, _, parameter = request.headers.get("content-type", "").lower().partition(";")
         charset = parameter.strip().removeprefix("charset=").strip('"')
@@ -177,6 +177,7 @@ async def _read(service: Service, request: Request) -> GraphqlRequest | list[Gra
         raise Malformed(f"this is not a GraphQL over HTTP request: {error}") from None
 
 
+_value_decoder = msgspec.json.Decoder()
 _decoder = msgspec.json.Decoder(
     GraphqlRequest | Annotated[list[GraphqlRequest], msgspec.Meta(min_length=1, max_length=LIST_MAX)]
 )

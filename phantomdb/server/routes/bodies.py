@@ -2,19 +2,22 @@
 
 A decoder in C keeps the GIL until it has finished, so a thread of its own does not help the event loop. For a request
 with a budget, a text of very many values goes to json's decoder in Python, which is slower and lets the others run.
+
+Fractions are doubles, but one that a double would change is a Decimal. A scan tells whether a text has any.
 """
 
 from __future__ import annotations
 
 import json
 import json.scanner
-import math
 from typing import Any, TypeVar
 
 import msgspec
 from starlette.requests import Request
 
+from phantomdb.core._ext.text.json_fractions import long_fractions
 from phantomdb.core.support.budgets import current_budget
+from phantomdb.core.values.json import read_fraction
 
 T = TypeVar("T")
 MANY_VALUES = 100_000  # a decoder in C takes about 10 ms for so many
@@ -41,20 +44,26 @@ def decoder_for(text: bytes | bytearray) -> type[json.JSONDecoder]:
     return _InPython
 
 
+def has_decimals(text: bytes | bytearray) -> bool:
+    """Whether a double would change a number of the text. The long numbers that programs write, as in an embedding, are
+    the shortest texts of doubles: read and written again, they are the same."""
+    if not (numbers := long_fractions(text)):
+        return False
+    try:
+        return long_fractions(msgspec.json.encode(msgspec.json.decode(b"[%b0]" % numbers))) != numbers
+    except msgspec.DecodeError:  # out of range
+        return True
+
+
 def decode_typed(decoder: msgspec.json.Decoder[T], text: bytes | bytearray) -> T:
-    """decoder.decode(text), with the same errors."""
-    if decoder_for(text) is json.JSONDecoder:
+    """decoder.decode(text), with the same errors, and with exact numbers."""
+    class_ = decoder_for(text)
+    if class_ is json.JSONDecoder and not has_decimals(text):
         return decoder.decode(text)
     msgspec.json.decode(text, type=msgspec.Raw)  # builds nothing, and refuses what only json would take
     try:
-        value = json.loads(text, cls=_InPython, parse_float=_finite)
+        value = json.loads(text, cls=class_, parse_float=read_fraction)
     except ValueError as error:
         raise msgspec.DecodeError(str(error)) from None
     typed: T = msgspec.convert(value, decoder.type)
     return typed
-
-
-def _finite(text: str) -> float:
-    if not math.isfinite(number := float(text)):
-        raise ValueError("a number is out of range")
-    return number

@@ -18,15 +18,16 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
-from bson import ObjectId, UuidRepresentation, json_util
+from bson import Decimal128, ObjectId, UuidRepresentation, json_util
 from bson.errors import BSONError
 from pymongo.errors import PyMongoError
 from starlette.responses import Response
 
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.values.json import read_fraction
 from phantomdb.server.failures import Invalid, NotFound, RequestError
-from phantomdb.server.routes.bodies import decoder_for
+from phantomdb.server.routes.bodies import decoder_for, has_decimals
 from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.document_files import MEDIA_TYPES, Document, write_documents
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
@@ -61,11 +62,21 @@ def encode(value: object) -> bytes:
     return text.encode()
 
 
+def fraction(text: str) -> float | Decimal128:
+    """A number of a document, with its digits. Raises ValueError."""
+    number = read_fraction(text)
+    try:
+        return number if isinstance(number, float) else Decimal128(number)
+    except ArithmeticError:
+        raise ValueError("a number of a document has 34 digits at most") from None
+
+
 def decode(text: bytearray | str) -> Document:
     """Raises RequestError if the text is not JSON, and Invalid if it is not an Extended JSON object."""
     decoder = json.JSONDecoder if isinstance(text, str) else decoder_for(text)  # a text from the URL is short
+    is_exact = decoder is not json.JSONDecoder or has_decimals(text.encode() if isinstance(text, str) else text)
     try:
-        document = json_util.loads(text, json_options=OPTIONS, cls=decoder)
+        document = json_util.loads(text, json_options=OPTIONS, cls=decoder, parse_float=fraction if is_exact else None)
     except (json.JSONDecodeError, UnicodeDecodeError) as error:
         raise RequestError(f"the body is not JSON: {error}") from None
     except MISREAD as error:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from decimal import Decimal
 from functools import partial
 from operator import getitem
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -16,6 +17,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import msgspec
 from starlette.responses import Response
 
+from phantomdb.core._ext.values.objects import classes_of
 from phantomdb.core.errors.statements import InvalidTransactionState
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.values import Type
@@ -33,6 +35,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
 
 T = TypeVar("T")
+LONG_AMOUNTS_FROM = 1e7  # a smaller number with more than 15 digits has more than 8 decimals
 
 
 class Statement(msgspec.Struct, forbid_unknown_fields=True):
@@ -43,6 +46,31 @@ class Statement(msgspec.Struct, forbid_unknown_fields=True):
     parameters: list[Any] | dict[str, Any] = []
     limit: int | None = None
     json_text: bool = False
+
+    def __post_init__(self) -> None:
+        given = self.parameters
+        for key, value in enumerate(given) if isinstance(given, list) else given.items():
+            if (type(value) is float or type(value) is list) and _needs_numeric(value):
+                given[key] = _as_numeric(value)  # type: ignore[index]
+
+
+def _needs_numeric(value: object) -> bool:
+    """SQL's cast of a double to numeric keeps 15 digits, as in PostgreSQL, so a longer number is bound as numeric. An
+    array has one type, and that of small doubles, such as an embedding, stays as it is."""
+    if not isinstance(value, list):
+        return isinstance(value, Decimal) or (isinstance(value, float) and float(f"{value:.15g}") != value)
+    classes = classes_of(value)
+    if classes == {float} and min(value) > -LONG_AMOUNTS_FROM and max(value) < LONG_AMOUNTS_FROM:
+        return False
+    return not classes.isdisjoint((float, Decimal, list)) and any(
+        _needs_numeric(item) for item in value if type(item) is not float or abs(item) >= LONG_AMOUNTS_FROM
+    )
+
+
+def _as_numeric(value: object) -> object:
+    if isinstance(value, list):
+        return list(map(_as_numeric, value))
+    return Decimal(repr(value)) if isinstance(value, float) else value
 
 
 class Column(msgspec.Struct):

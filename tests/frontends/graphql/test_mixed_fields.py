@@ -55,3 +55,16 @@ def test_numbers_that_are_not_finite_are_strings_in_json() -> None:
         response = db.graphql("{ c { v } }")
     spelled = {"nan": "NaN", "more": ["Infinity", None, {"least": "-Infinity"}], "half": 0.5}
     assert not response.errors and response.data == {"c": [{"v": spelled}, {"v": ["NaN"]}]}
+
+
+def test_floats_that_are_not_finite_are_strings_in_changes() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE t (id integer PRIMARY KEY, a float8, b real, c real[])")
+        with db.subscribe("subscription { _changes(begin: true) { changes { new } } }") as results:
+            next(results)
+            db.sql("INSERT INTO t VALUES (1, 'Infinity', 'NaN', '{4.7,-Infinity,NULL}'), (2, NULL, 4.7, NULL)")
+            rows = [change["new"] for change in next(results).data["_changes"]["changes"]]
+    assert rows == [
+        {"id": 1, "a": "Infinity", "b": "NaN", "c": [4.7, "-Infinity", None]},
+        {"id": 2, "a": None, "b": 4.7, "c": None},
+    ]

@@ -61,7 +61,7 @@ def _text(value: object) -> str:
 def _value(text: str) -> object:
     """Raises Invalid."""
     try:
-        return json_util.loads(text, json_options=documents.OPTIONS)
+        return json_util.loads(text, json_options=documents.OPTIONS, parse_float=documents.fraction)
     except json.JSONDecodeError as error:
         raise Invalid(f'write it as JSON, as in "text", 12, true or {{"a": 1}}: {error}') from None
     except (*documents.MISREAD, RecursionError) as error:
