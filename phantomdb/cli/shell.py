@@ -9,6 +9,7 @@ COPY FROM STDIN (copying.py). shell_state.py runs the statements and shows their
 
 from __future__ import annotations
 
+import re
 import sys
 import traceback
 from collections.abc import Iterable, Iterator, Sequence
@@ -22,16 +23,20 @@ from phantomdb.cli.shell_state import CommandError, Leave, ShellState
 from phantomdb.cli.statements import StatementScanner
 from phantomdb.cli.targets import opened
 from phantomdb.core.errors import InvalidArgument, PhantomError
+from phantomdb.core.errors.statements import BadFileFormat
 
 if TYPE_CHECKING:
     from phantomdb.cli.plain_terminal import PlainTerminal
     from phantomdb.cli.terminal import Terminal
 
 INCLUDES_MAX = 50  # depth of nested \i
+_DUMP_EDGE = re.compile(r"-- PostgreSQL database (?:cluster )?dump( complete)?\s*")  # the lines around a dump
 
 
 class Shell(ShellState):
     """Splits the input into commands, statements and COPY data."""
+
+    _open_dumps = 0  # of the current input, whose closing lines are still to come
 
     def feed(self, line: str) -> None:
         """Process one or more lines. Raises PhantomError, KeyboardInterrupt or Leave."""
@@ -45,6 +50,8 @@ class Shell(ShellState):
             self.end_grants()
             run_command(self, line.strip())
             return
+        if (edge := _DUMP_EDGE.fullmatch(line)) and not self.scanner.is_quoted:
+            self._open_dumps = max(0, self._open_dumps + (-1 if edge[1] else 1))
         try:
             for text in self.scanner.feed(line):
                 self.begin(text)
@@ -52,14 +59,23 @@ class Shell(ShellState):
             self.scanner.clear()
             raise
 
-    def finish(self) -> None:
-        """Called at the end of the input: the last statement needs no semicolon, and COPY data no end marker."""
+    def finish(self, *, is_file: bool = False) -> None:
+        """Called at the end of the input. The last statement needs no semicolon, and only in a file COPY data needs its
+        end marker. Raises BadFileFormat if the input is cut off, and does not run what may be incomplete."""
+        if self._open_dumps:
+            raise self._cut_off('the closing line "-- PostgreSQL database dump complete"')
         if not self.scanner.is_blank:
             self.begin(self.scanner.take())
         self.scanner.clear()
         if self.collected is not None:
+            if is_file:
+                raise self._cut_off("the line \\. that ends the rows of COPY")
             self.end_data()
         self.end_grants()
+
+    def _cut_off(self, missing: str) -> BadFileFormat:
+        self.forget_data()
+        return BadFileFormat(f"the script is cut off: it lacks {missing}. Get a whole copy, or add that line")
 
     def include(self, path: str) -> None:
         """Run the lines of a file."""
@@ -67,17 +83,17 @@ class Shell(ShellState):
             raise CommandError(f"\\i: more than {INCLUDES_MAX} nested files")
         from phantomdb.core.files.scripts import opened_script
 
-        before = self.scanner, self.data, self.is_script
-        self.scanner, self.data, self.is_script = StatementScanner(), None, True
+        before = self.scanner, self.data, self.is_script, self._open_dumps
+        self.scanner, self.data, self.is_script, self._open_dumps = StatementScanner(), None, True, 0
         self.include_depth += 1
         try:
             with opened_script(str(Path(path).expanduser())) as file:
                 for line in file:
                     self.feed(line)
-            self.finish()
+            self.finish(is_file=True)
         finally:
             self.include_depth -= 1
-            self.scanner, self.data, self.is_script = before
+            self.scanner, self.data, self.is_script, self._open_dumps = before
 
 
 # -------------------------------------------------------------------- running it
@@ -128,13 +144,13 @@ def keyboard() -> Terminal | PlainTerminal:
         return PlainTerminal()
 
 
-def read_all(shell: Shell, texts: Iterable[Iterable[str]]) -> int:
+def read_all(shell: Shell, texts: Iterable[Iterable[str]], *, is_file: bool = False) -> int:
     """Run the lines of each text, up to the end or the first error. Return the exit status."""
     try:
         for text in texts:
             for number, line in enumerate(text):
                 shell.feed(line if number else line.removeprefix("\ufeff"))  # a BOM from Windows
-            shell.finish()
+            shell.finish(is_file=is_file)
     except Leave:
         return 0
     except (PhantomError, OSError) as error:

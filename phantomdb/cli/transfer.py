@@ -216,7 +216,10 @@ def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import, *, is_name
     with opened_script(job.path, job.form.encoding) as text, open(os.devnull, "w", encoding="utf-8") as output:
         shell = Shell(db, output, sys.stderr, format_name="table", may_skip=bool(job.form.skip_unsupported))
         try:
-            status = read_all(shell, [text])
+            status = read_all(shell, [text], is_file=True)
+            if status == 0 and shell.state:  # a dump of SQLite that is cut off, for one
+                fail(f"{job.file_name} ends without COMMIT, so its last transaction is undone: is the file cut off?")
+                return EXIT_FAILED
         finally:
             shell.sql.session.close()
     if status == 0 and shell.skipped_count:

@@ -385,6 +385,10 @@ ALTER TABLE ONLY stock.city ADD CONSTRAINT city_pkey PRIMARY KEY (id);
 CREATE TRIGGER touched BEFORE UPDATE ON stock.city FOR EACH ROW EXECUTE FUNCTION stock.touch();
 GRANT SELECT ON TABLE stock.city TO PUBLIC;
 
+--
+-- PostgreSQL database dump complete
+--
+
 \\unrestrict abc
 """
 
@@ -422,6 +426,51 @@ def test_a_script_loses_a_rule_or_an_owner_only_if_told_to(command: Command, tmp
     assert command("shell", "-c", f"\\i {dump}") == 1 and command.sql("TABLE t") == []
     assert command("import", dump, "--skip-unsupported") == 0 and "WARNING" in command.errors
     assert command.sql("TABLE t") == [(1,)] and "all its statements" not in command.output
+
+
+PAYMENTS = "CREATE TABLE pay (amount numeric);\nCOPY pay FROM stdin;\n"
+HEADER = "--\r\n-- PostgreSQL database dump\r\n--\r\n"
+
+
+@pytest.mark.parametrize(
+    ("script", "missing"),
+    [
+        (f"{PAYMENTS}500.00\n12", "\\."),
+        (f"{PAYMENTS}500.00\n", "\\."),
+        (f"{HEADER}{PAYMENTS}500.00\n12", "dump complete"),
+        (f"{HEADER}{PAYMENTS}\\.\n", "dump complete"),
+        (f"{HEADER}{PAYMENTS}\\.\nINSERT INTO pay VALUES (1)", "dump complete"),
+        (f"-- PostgreSQL database cluster dump\n{HEADER}{PAYMENTS}\\.\n-- PostgreSQL database dump complete", "lacks"),
+    ],
+    ids=["in a row", "after a row", "dump in a row", "between statements", "in a statement", "between databases"],
+)
+def test_a_script_that_is_cut_off_fails(command: Command, tmp_path: Path, script: str, missing: str) -> None:
+    path = write(tmp_path / "cut.sql", script)
+    for way in (("import", path), ("shell", "-c", f"\\i {path}")):
+        assert command(*way) == 1 and "is cut off" in command.errors and missing in command.errors
+        assert command.sql("TABLE pay") == []
+        command.sql("DROP TABLE pay")
+
+
+def test_a_script_that_ends_in_a_transaction_fails(command: Command, tmp_path: Path) -> None:
+    path = write(tmp_path / "cut.sql", "BEGIN TRANSACTION;\nCREATE TABLE pay (amount numeric);\n")
+    assert command("import", path) == 1 and "ends without COMMIT" in command.errors
+    assert "were run" not in command.output
+
+
+@pytest.mark.parametrize("end", ["\x1a", "\n\x1a", "\r\n\x1a\r\n", "\n" + "\x1a" * 120], ids=len)
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [("t.csv", "a,b\n1,2"), ("t.jsonl", '{"a":1,"b":2}'), ("t.sql", "CREATE TABLE t AS SELECT 1 a, 2 b;")],
+)
+def test_a_file_may_end_in_ctrl_z(command: Command, tmp_path: Path, name: str, text: str, end: str) -> None:
+    assert command("import", write(tmp_path / name, text + end)) == 0, command.errors
+    assert command.sql("TABLE t") == [(1, 2)]
+
+
+def test_bytes_that_are_no_text_are_named_by_their_line(command: Command, tmp_path: Path) -> None:
+    assert command("import", write(tmp_path / "t.csv", "a,b\n1,2\n\x01\x02\x03")) == 1
+    assert "line 3: this is neither text" in command.errors
 
 
 def test_a_restrictive_policy_is_never_skipped(command: Command, tmp_path: Path) -> None:

@@ -22,7 +22,7 @@ from typing import IO, TYPE_CHECKING, Any, NamedTuple
 from phantomdb.core.errors.statements import BadFileFormat
 from phantomdb.core.files.decoding import HEAD_BYTES, Option, advice, in_utf8
 from phantomdb.core.files.detection.drawn_tables import as_cells
-from phantomdb.core.files.files import BLOCK_BYTES, nesting_checked, opened
+from phantomdb.core.files.files import BLOCK_BYTES, count_lines, nesting_checked, opened
 from phantomdb.core.support import system
 
 if TYPE_CHECKING:
@@ -112,8 +112,9 @@ def recognized(
             if not is_stated and encoding is None:
                 _refuse_binary(head, option)
             path = stack.enter_context(in_utf8(path, encoding, option, folder))
+            path = path if kind == "text" else _without_end(path, new_file)
         if kind == "csv":
-            path = _without_lines(_without_end(path, new_file), new_file)
+            path = _without_lines(path, new_file)
         with nesting_checked():
             yield Recognized(path, kind, name, kind == "csv" and _has_escapes(path), folder)
 
@@ -236,10 +237,11 @@ def _kind(head: bytes, name: str) -> str:
 
 
 def _refuse_binary(head: bytes, option: Option) -> None:
-    if len(_CONTROLS.findall(head)) > len(head) // 20:
+    controls = list(_CONTROLS.finditer(head, 0, _text_end(head)))
+    if len(controls) > max(1, len(head) // 20):
         raise BadFileFormat(
-            "line 1: this is neither text in UTF-8 nor another format that can be read (Parquet, Arrow, workbooks, "
-            f"SQLite databases). If it is text, {advice(option)}"
+            f"line {1 + count_lines(head[: controls[0].start()])}: this is neither text in UTF-8 nor another format "
+            f"that can be read (Parquet, Arrow, workbooks, SQLite databases). If it is text, {advice(option)}"
         )
 
 
@@ -257,17 +259,23 @@ def _has_escapes(path: str) -> bool:
         return any(b'\\"' in data and _ESCAPED.search(data) for data in iter(partial(file.read, BLOCK_BYTES), b""))
 
 
+def _text_end(data: bytes) -> int:
+    """The offset of the end-of-file characters of DOS (Ctrl-Z), which a line break may follow; else the length."""
+    end = data.find(b"\x1a", len(data.rstrip(b"\x1a\r\n")))
+    return len(data) if end < 0 else end
+
+
 def _without_end(path: str, new_file: NewFile) -> str:
-    """Strips the end-of-file character of DOS, 26."""
+    """Strips the end-of-file characters of DOS."""
     with opened(path) as file:
-        size = file.seek(0, 2)
-        file.seek(max(0, size - 1))
-        if file.read() != b"\x1a":
+        start = file.seek(max(0, file.seek(0, 2) - HEAD_BYTES))
+        tail = file.read()
+        if (end := _text_end(tail)) == len(tail):
             return path
         file.seek(0)
         target, plain = new_file()
         shutil.copyfileobj(file, target, BLOCK_BYTES)
-        target.truncate(size - 1)
+        target.truncate(start + end)
     target.flush()
     return plain
 
