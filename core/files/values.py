@@ -22,7 +22,7 @@ from msgspec import Struct
 from phantomdb.core._ext.rows.arrow.writer import python_values
 from phantomdb.core._ext.rows.spilling.holding import size_of
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, QueryError
-from phantomdb.core.files.exact_casts import exact_caster
+from phantomdb.core.files.exact_casts import CENTS_LOST_FROM, exact_caster
 from phantomdb.core.query.vector.values import arrow_type, to_python
 from phantomdb.core.types.index import NARROW, STORED_NAMES
 from phantomdb.core.values import (
@@ -507,6 +507,19 @@ def column_type(kind: pa.DataType) -> Type:
     return source_type(plain)
 
 
+def _may_lose_cents(texts: pa.Array, floats: pa.Array, target: Type) -> bool:
+    """Whether exact_caster() has to look at the texts of these floats."""
+    import pyarrow as pa
+    import pyarrow.compute as pc
+
+    is_large = pc.greater_equal(pc.abs(floats), CENTS_LOST_FROM[target.bits])
+    texts, floats = texts.filter(is_large), floats.filter(is_large)
+    is_amount = pc.match_substring_regex(texts, r"^[^.eE]*(\.\d{0,2}0*)?$")
+    if target == REAL:  # a double shows which are unchanged
+        is_amount = pc.and_(is_amount, pc.not_equal(texts.cast(pa.float64()), floats.cast(pa.float64())))
+    return bool(pc.any(is_amount).as_py())
+
+
 def _read_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
     """Parses text with Arrow, for types where it accepts a subset of our syntax with the same meaning."""
     import pyarrow as pa
@@ -528,7 +541,8 @@ def _read_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
         return None if b"x" in texts or b"X" in texts else read
     if target.kind is Kind.FLOAT:  # it takes numbers out of range for infinity or zero
         doubtful = column.filter(pc.or_(pc.equal(read, 0), pc.invert(pc.is_finite(read))))
-        return None if pc.any(pc.match_substring_regex(doubtful, "[^-+.0]")).as_py() else read
+        is_doubtful = pc.any(pc.match_substring_regex(doubtful, "[^-+.0]")).as_py()
+        return None if is_doubtful or _may_lose_cents(column, read, target) else read
     if target.kind is Kind.TIMESTAMPTZ:  # it accepts offsets that no place has
         return None if pc.any(pc.match_substring_regex(column, r"[-+](1[6-9]|2\d)(:?\d\d)?$")).as_py() else read
     return read

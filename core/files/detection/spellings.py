@@ -166,7 +166,8 @@ def _iso_datetime(text: str, day_first: bool) -> str | None:
         return None
     zone = _UTC.sub("", (match["zone"] or "").strip()) or ("Z" if match["zone"] else "")
     zone = re.sub(r"^([+-])(\d)(?!\d)", r"\g<1>0\2", zone)
-    return f"{date} {int(hour):02}:{match['minute']}{(match['second'] or ':00').replace(',', '.')[:10]}{zone}"
+    second = (match["second"] or ":00").replace(",", ".")
+    return f"{date} {int(hour):02}:{match['minute']}{second[:10]}{second[10:].rstrip('0')}{zone}"
 
 
 _UNIT = re.compile(

@@ -734,7 +734,7 @@ def test_json_values_of_json_lines_stay_what_they_are(database: phantomdb.Databa
 
 def test_integers_of_other_sizes_are_converted_or_refused(database: phantomdb.Database) -> None:
     database.sql("CREATE TABLE n (s smallint, i int, b bigint, r real, d double precision)")
-    big = (1 << 53) + 1
+    big = (1 << 53) + 2
     database.load(
         "n",
         pa.table(
@@ -750,6 +750,8 @@ def test_integers_of_other_sizes_are_converted_or_refused(database: phantomdb.Da
     assert rows(database, "n") == [(1, 2, 4, 6.0, float(big)), (None, 3, 5, 7.0, 9.0)]
     with pytest.raises(e.NumericValueOutOfRange, match="row 2"):
         database.load("n", pa.table({"s": pa.array([1, 40_000], pa.int64())}))
+    with pytest.raises(e.InvalidParameterValue, match="row 2: 9007199254740993 would become"):
+        database.load("n", pa.table({"d": [big, big - 1]}))
 
 
 def test_a_column_of_minutes_and_seconds_reads_a_file_so(database: phantomdb.Database, tmp_path: Path) -> None:

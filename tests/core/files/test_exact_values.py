@@ -75,6 +75,27 @@ def test_the_vector_executor_reads_the_numerics_of_a_file_with_their_digits(load
         ("timestamp", "2024-03-05 12:00+02"),
         ("time(0)", "12:00:00.5"),
         ("date", "Dec 31, 65"),
+        ("time", "10:00:00+02"),
+        ("time", "2024-03-05 12:00"),
+        ("time", NOON),
+        ("timetz(0)", "10:00:00.5+02"),
+        ("interval(0)", "1 day 0.75 sec"),
+        ("interval year", "1 year 2 mons"),
+        ("interval(0)[]", '{"0.75 sec"}'),
+        ("interval", "0.1234567 seconds"),
+        ("daterange", "[2024-01-01 10:00,2024-01-03)"),
+        ("datemultirange", "{[2024-01-01,2024-01-03 11:00)}"),
+        ("daterange", "[1/2/65,)"),
+        ("tsrange", "[2024-01-01 10:00+02,)"),
+        ("real", "1234567.89"),
+        ("real", 1234567.89),
+        ("real", 16777217),
+        ("real[]", "{16777217}"),
+        ("float8", "9007199254740993"),
+        ("float8", Decimal("1234567890123456.78")),
+        ("timestamp", "2024-01-01 10:00:00.123456789"),
+        ("timestamptz", "2024-01-01T23:59:59.9999999Z"),
+        ("time", "10:00:00.000000001"),
     ],
     ids=str,
 )
@@ -108,6 +129,19 @@ def test_a_value_that_its_column_would_change_is_refused(load: Any, type_: str, 
         ("money", "$1,000.50", "$1,000.50"),
         ("date", "2024-03-05 00:00", "2024-03-05"),
         ("date", "infinity", "infinity"),
+        ("time", "10:00:00Z", "10:00:00"),
+        ("timetz", "10:00:00.5+02", "10:00:00.5+02"),
+        ("interval minute to second(0)", "2:03", "00:02:03"),
+        ("interval", "0.3333333333 hours", "00:20:00"),
+        ("daterange", "[2024-01-01 00:00,infinity)", "[2024-01-01,infinity)"),
+        ("daterange[]", '{empty,NULL,"(,2024-01-01]"}', '{empty,NULL,"(,2024-01-02)"}'),
+        ("real", "3.14159265358979", "3.1415927"),
+        ("real", "1234567.891234", "1.2345679e+06"),
+        ("real", "1.23456789e8", "1.2345679e+08"),
+        ("real", "1234567.9", "1.2345679e+06"),
+        ("real", "1234567.88", "1.2345679e+06"),
+        ("real", float("inf"), "Infinity"),
+        ("timestamp", "2024-01-01 10:00:00.123456000", "2024-01-01 10:00:00.123456"),
         ("timestamp", "2024-03-05T12:00Z", "2024-03-05 12:00:00"),
     ],
 )
@@ -115,6 +149,29 @@ def test_a_value_that_its_column_holds_is_stored(load: Any, type_: str, value: o
     load.db.sql(f"CREATE TABLE t (v {type_})")
     load.db.load("t", pa.table({"v": [value]}))
     assert load.db.sql("SELECT v::text FROM t").scalar() == text
+
+
+@pytest.mark.parametrize(
+    ("type_", "good", "bad"),
+    [
+        ("real", "1.5", "1234567.89"),
+        ("float8", "1.5", "9007199254740993"),
+        ("time", "10:00:00", "10:00:00+02"),
+        ("interval(0)", "1 day", "1 day 0.75 sec"),
+        ("timestamp", "2024-01-01 10:00", "2024-01-01 10:00:00.123456789"),
+        ("timestamp", "31.01.2024 10:00", "31.01.2024 10:00:00.123456789"),
+    ],
+)
+@pytest.mark.parametrize("count", [1, 30_000])
+def test_a_late_value_of_csv_is_not_rounded(load: Any, type_: str, good: str, bad: str, count: int) -> None:
+    load.db.sql(f"CREATE TABLE t (k integer PRIMARY KEY, v {type_})")
+    with pytest.raises(InvalidParameterValue, match=f"line {count + 2}: .* would become"):
+        load("k,v\n" + "".join(f"{k},{good}\n" for k in range(count)) + f"-1,{bad}\n")
+
+
+def test_a_new_table_keeps_nanoseconds_as_text(load: Any) -> None:
+    rows = load("a,b\n2024-01-01 10:00:00.123456789,2024-01-01 10:00:00.5000000\n")
+    assert rows == [("2024-01-01 10:00:00.123456789", datetime.datetime(2024, 1, 1, 10, 0, 0, 500_000))]
 
 
 def test_csv_is_rounded_only_by_postgresqls_copy(load: Any) -> None:
