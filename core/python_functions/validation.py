@@ -20,8 +20,16 @@ from pydantic import BaseModel, ConfigDict, PydanticUndefinedAnnotation, Pydanti
 from pydantic.fields import FieldInfo
 
 from phantomdb.core.errors.statements import InvalidDefinition
-from phantomdb.core.python_functions.annotations import MISSING, arguments_in, is_typed_dict, parts_of, says_more
+from phantomdb.core.python_functions.annotations import (
+    MISSING,
+    arguments_in,
+    is_record,
+    is_typed_dict,
+    parts_of,
+    says_more,
+)
 from phantomdb.core.python_functions.results import Problem, Unfit, as_timedeltas
+from phantomdb.core.values import Interval
 
 PROBLEMS_MAX = 20  # of one value; a long list may have one for each item
 _CODE = FunctionType, MethodType
@@ -87,6 +95,27 @@ def _with_open_dicts(annotation: Any, where: str, copies: dict[type, type]) -> A
     return generic[new if len(new) > 1 else new[0]]
 
 
+def _with_timedeltas(value: object, annotation: object) -> object:
+    """The value with a timedelta in place of each interval of SQL that is annotated as one, also in the dict that
+    stands for a model."""
+    if type(value) is list or type(value) is tuple:
+        return type(value)([_with_timedeltas(item, annotation) for item in value])
+    if type(value) is dict:
+        records = (part for part in arguments_in(annotation) if isinstance(part, type) and is_record(part))
+        hints = {name: hint for record in records for name, hint in _hints_by_key(record).items()}
+        return {name: _with_timedeltas(item, hints.get(name, annotation)) for name, item in value.items()}
+    is_span = isinstance(value, Interval) and datetime.timedelta in arguments_in(annotation)
+    return as_timedeltas(value) if is_span else value
+
+
+@cache
+def _hints_by_key(record: type) -> dict[str, object]:
+    """The annotations of the fields of a class, by their names and their aliases."""
+    if not issubclass(record, BaseModel):
+        return hints_of(record, record.__name__)
+    return {key: one.annotation for name, one in record.model_fields.items() for key in (name, one.alias or name)}
+
+
 class Validator:
     """The rules of one annotated value. Raises InvalidDefinition, which says `where` the annotation is."""
 
@@ -102,13 +131,15 @@ class Validator:
         except (PydanticUserError, PydanticUndefinedAnnotation) as error:
             raise InvalidDefinition(f"{where}: {error.message}") from None
         self._validate = self._adapter.validator.validate_python
-        self._takes_timedelta = datetime.timedelta in arguments_in(self.annotation)
+        self._takes_timedelta = datetime.timedelta in parts_of(self.annotation)
         self.says_more = says_more(self.annotation)
 
     def valid(self, value: object) -> object:
         """The value, converted to the annotated class. Raises Unfit, and what a validator raises besides ValueError."""
+        if self._takes_timedelta:
+            value = _with_timedeltas(value, self.annotation)
         try:
-            return self._validate(as_timedeltas(value) if self._takes_timedelta else value, by_name=True)
+            return self._validate(value, by_name=True)
         except ValidationError as error:
             found = error.errors(include_url=False, include_context=False, include_input=False)[:PROBLEMS_MAX]
         raise Unfit([Problem(one["loc"], one["msg"].removeprefix("Value error, "), one["type"]) for one in found])

@@ -442,3 +442,52 @@ def test_a_typed_dict_is_checked_and_keeps_its_other_keys() -> None:
             db.sql("SELECT without(?, '')", [{"count": 1, "parts": [{"count": "many"}]}])
         with pytest.raises(DatatypeMismatch, match="count"):
             db.sql("SELECT without(?, 'count')", [whole])
+
+
+class Term(BaseModel):
+    length: timedelta
+    pauses: list[timedelta] = Field(alias="breaks")
+    notes: dict
+
+
+@dataclass
+class Contract:
+    terms: list[Term]
+    notice: timedelta | None
+
+
+class Exact(BaseModel):
+    model_config = pydantic.ConfigDict(strict=True)
+    steps: tuple[tuple[int, ...], ...]
+    tags: frozenset[str] | None = None
+
+
+def test_the_values_of_a_row_are_written_as_generated_fields_write_them() -> None:
+    app, generated = App(), {"i": "P1M", "r": "[1,3)", "m": ["{[1,3)}"]}
+    odd = "SELECT '1 mon'::interval i, '[1,3)'::int4range r, ARRAY['{[1,3)}'::int4multirange] m"
+
+    @app.query
+    def contract(context: Context) -> Contract:
+        term = context.row("SELECT '36 hours'::interval length, ARRAY['1 min'::interval] breaks")
+        return {"terms": [term | {"notes": context.row(odd)}], **context.row("SELECT '2 days'::interval notice")}
+
+    @app.query
+    def row(context: Context) -> dict:
+        return context.row(odd)
+
+    with phantomdb.open(":memory:", app=app) as db:
+        data = data_of(db, "{ row contract { notice terms { length breaks notes } } }")
+    term = {"length": "P1DT12H", "breaks": ["PT1M"], "notes": generated}
+    assert data == {"row": generated, "contract": {"notice": "P2D", "terms": [term]}}
+
+
+def test_a_list_of_graphql_fits_the_tuples_and_sets_of_a_strict_model() -> None:
+    app = App()
+
+    @app.query
+    def shown(exact: Exact) -> str:
+        return str(exact)
+
+    with phantomdb.open(":memory:", app=app) as db:
+        data = data_of(db, '{ shown(exact: {steps: [[1, 2], []], tags: ["a"]}) }')
+    assert data == {"shown": "steps=((1, 2), ()) tags=frozenset({'a'})"}

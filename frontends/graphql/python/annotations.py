@@ -42,6 +42,7 @@ from phantomdb.frontends.graphql.python.types import (
     PythonType,
     Record,
     Scalar,
+    parts_of,
 )
 from phantomdb.frontends.graphql.schema.names import field_name, type_name
 
@@ -114,7 +115,7 @@ class Annotations:
             return Nullable(self.type_of(others[0], where, is_input=is_input))
         if (origin in _LISTS and arguments) or (origin is tuple and arguments[1:] == (...,)):
             element = self.type_of(arguments[0], where, is_input=is_input)
-            return ListOf(element, skips_missing=isinstance(element, TableRow))
+            return ListOf(element, origin, skips_missing=isinstance(element, TableRow))
         if origin is Literal:
             return self._literal(hint, arguments, where, is_input)
         if isinstance(hint, typing.NewType):
@@ -173,6 +174,9 @@ class Annotations:
             shown = alias if isinstance(alias, str) else attribute
             takes_alias = is_input and _config_of(class_).get("validate_by_alias", True)
             member = self.member(shown if takes_alias else attribute, field, where, is_input=is_input)
+            for part in parts_of([member.type]) if _config_of(class_).get("strict") else ():
+                if isinstance(part, ListOf):
+                    part.is_strict = True
             add_member(new.members, shown, member, class_.__name__)
             if not is_input and not is_model(class_):
                 new.attributes[attribute] = Checked(member.type, Validator(field, where), where)

@@ -10,8 +10,11 @@ from __future__ import annotations
 import datetime
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from contextlib import suppress
 from copy import deepcopy
+from dataclasses import asdict
 from enum import Enum
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from graphql import (
@@ -33,12 +36,13 @@ from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ListShape, ObjectShape, ValueShape
 from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.python_functions.results import Unfit, as_timedeltas
-from phantomdb.core.values import Enumeration, Type
+from phantomdb.core.types.ranges.values import Range
+from phantomdb.core.values import Enumeration, Interval, Type
 from phantomdb.core.values.parameters import bound_value
 from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Compiler, Run
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.enums import STANDS_FOR, Labels
-from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE, loose_shape_of, output_type
+from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE, as_generated, loose_shape_of, output_type
 
 if TYPE_CHECKING:
     from phantomdb.core.python_functions.validation import Validator
@@ -133,6 +137,8 @@ class Scalar(PythonType):
 
     def output(self, compiler: Compiler, nodes: Sequence[FieldNode]) -> Output:
         bounds = self._bounds
+        if self.type.is_json:
+            return Output(lambda value, _run: as_generated(value), loose_shape_of(self.type))
 
         def prepare(value: object, _run: Run | None) -> object:
             if bounds is None or value is None:
@@ -158,17 +164,25 @@ class Nothing(PythonType):
 
 
 class ListOf(PythonType):
-    """`skips_missing`: its elements are rows, and those that the role cannot read are left out."""
+    """`skips_missing`: its elements are rows, and those that the role cannot read are left out. `class_`: the
+    annotated one, which strict validation insists on."""
 
-    def __init__(self, element: PythonType, *, skips_missing: bool) -> None:
-        self.element, self.skips_missing = element, skips_missing
+    def __init__(self, element: PythonType, class_: object, *, skips_missing: bool) -> None:
+        self.element, self.skips_missing, self._class = element, skips_missing, class_
+        self.is_strict = False
 
     def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType:
         return GraphQLList(self.element.graphql(schema))
 
     def read(self, value: object) -> object:
         assert isinstance(value, list)
-        return [self.element.read(item) for item in value]
+        items = [self.element.read(item) for item in value]
+        if self._class is tuple:
+            return tuple(items)
+        if self.is_strict and self._class in (set, frozenset):  # otherwise a problem keeps its place in the list
+            with suppress(TypeError):
+                return set(items) if self._class is set else frozenset(items)
+        return items
 
     def output(self, compiler: Compiler, nodes: Sequence[FieldNode]) -> Output:
         has_fields = nodes[0].selection_set is not None
@@ -190,6 +204,20 @@ class ListOf(PythonType):
         return (self.element,)
 
 
+def _with_spans(dumped: object, original: object) -> object:
+    """What pydantic has dumped, with the intervals and ranges of the original, which it takes apart inside JSON."""
+    if isinstance(dumped, dict):
+        if isinstance(original, Range):
+            return original if dumped == asdict(original) else dumped
+        items = original if isinstance(original, dict) else getattr(original, "__dict__", {})
+        return {name: _with_spans(item, items.get(name)) for name, item in dumped.items()}
+    if isinstance(original, Interval):
+        return original if dumped == original else dumped
+    if isinstance(dumped, list | tuple) and isinstance(original, list | tuple) and len(dumped) == len(original):
+        return list(map(_with_spans, dumped, original))
+    return dumped
+
+
 class Checked(NamedTuple):
     """The type of a result, or of an attribute of one, with the rules of its annotation. `where` that annotation is."""
 
@@ -209,7 +237,8 @@ class Checked(NamedTuple):
             if has_missing and isinstance(value, list | tuple):
                 value = [item for item in value if item is not None]
             try:
-                return validator.dumped(validator.valid(value)) if is_dumped else validator.valid(value)
+                value = validator.valid(value)
+                return _with_spans(validator.dumped(value), value) if is_dumped else value
             except Unfit as unfit:
                 raise unfit_result(where, unfit) from None
 
@@ -387,7 +416,11 @@ class Record(Named):
         """From an instance to its valid fields, of which at least the selected ones."""
         if not self.attributes:
             dump = self.class_.__pydantic_serializer__.to_python
-            return lambda value: dump(value, include=selected, by_alias=False, warnings=False)
+            members = parts_of(member.type for member in self.members.values() if member.name in selected)
+            dumped = partial(dump, include=selected, by_alias=False, warnings=False)
+            if any(isinstance(part, Scalar) and part.type.is_json for part in members):
+                return lambda value: cast("dict[str, object]", _with_spans(dumped(value), value))
+            return dumped
         checks = [(name, checked.valid()) for name, checked in self.attributes.items()]
         return lambda value: {name: valid(getattr(value, name)) for name, valid in checks}
 
