@@ -55,7 +55,6 @@ from phantomdb.frontends.graphql.operations import CompiledOperation, Operation,
 from phantomdb.frontends.graphql.planning.compiler import CompiledField, Run
 from phantomdb.frontends.graphql.schema.additions import derives
 from phantomdb.frontends.graphql.schema.builder import Schema
-from phantomdb.frontends.graphql.schema.meanings import taken_fields
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 
 if TYPE_CHECKING:
@@ -148,7 +147,6 @@ class GraphqlFrontend:
 
     name = "graphql"
     derives = staticmethod(derives)  # SQL asks it before a new column gets its name
-    taken_fields = staticmethod(taken_fields)  # and this after it has added other fields
 
     def session(self, session: Session) -> GraphqlSession:
         return GraphqlSession(session)

@@ -17,7 +17,12 @@ from tests.support.paths import ROOT
 
 IMPORT = re.compile(r"^\s*(?:from|c?import)\s+(phantomdb\b[\w.]*|\.\.\.[\w.]*)", re.MULTILINE)
 # db.sql(), db.graphql() and db.collection() are a program's way to name a frontend.
-METHODS_OF_PROGRAMS = {"core/database.py", "core/methods.py", "core/query/sessions/methods.py"}
+METHODS_OF_PROGRAMS = {
+    "core/database.py",
+    "core/methods.py",
+    "core/query/sessions/methods.py",
+    "core/thread_sessions.py",
+}
 
 
 def sources(folder: str) -> list[Path]:

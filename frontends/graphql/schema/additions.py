@@ -60,8 +60,9 @@ def add_fields(catalog: Catalog, database: str, entities: Mapping[int, Entity]) 
             _add_many_to_many(near, far, entities, names[near.target.id])
 
 
-def declared_entities(catalog: Catalog, database: str) -> dict[int, Entity]:
-    """The entities with all fields but those of functions, and those that only documents tell."""
+def derives(catalog: Catalog, table: Table, name: str) -> bool:
+    """Whether a relation, function or object gives the table's rows the field that a column `name` would want."""
+    database = catalog.objects[catalog.schema_by_id(table.schema).database].name
     found = model.entities(
         catalog,
         database,
@@ -69,16 +70,9 @@ def declared_entities(catalog: Catalog, database: str) -> dict[int, Entity]:
         TypeNames(),
         Names(),
     )
-    add_fields(catalog, database, found)
-    return found
-
-
-def derives(catalog: Catalog, table: Table, name: str) -> bool:
-    """Whether a relation, function or object gives the table's rows the field that a column `name` would want."""
-    database = catalog.objects[catalog.schema_by_id(table.schema).database].name
-    found = declared_entities(catalog, database)
     if (entity := found.get(table.id)) is None:
         return False
+    add_fields(catalog, database, found)
     lists = [
         one.name + ending for one in entity.relations.values() for ending in (ROWS_FIELDS if one.is_list else [""])
     ]

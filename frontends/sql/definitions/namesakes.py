@@ -40,18 +40,18 @@ def with_fields_kept(ddl: DdlContext, catalog: Catalog, table: int, name: str) -
 def _may_be_taken(catalog: Catalog, table: Table, name: str) -> bool:
     """A cheap filter, since GraphQL takes long to load and to name all fields. Derived names are made of those of
     columns, tables, views and functions, or stand in comments."""
-    wanted, references = letters(name), relations(catalog, table)
+    wanted, references = _letters(name), relations(catalog, table)
     stems = f"{wanted}id", wanted.removesuffix("object")
-    if any(letters(column.name) in stems for column in table.columns if column.name != name):
+    if any(_letters(column.name) in stems for column in table.columns if column.name != name):
         return True
     for item in catalog.objects.values():
         if isinstance(item, Function) or (references and isinstance(item, Table | View)):
             keys = item.foreign_keys if isinstance(item, Table) else ()
             own = item.name.removeprefix(f"{table.name}_") if isinstance(item, Function) else item.name
-            if letters(own) in wanted or any("@" in one.comment for one in (item, *keys)):
+            if _letters(own) in wanted or any("@" in one.comment for one in (item, *keys)):
                 return True
     return False
 
 
-def letters(name: str) -> str:
+def _letters(name: str) -> str:
     return re.sub(r"[\W_]", "", name.lower())

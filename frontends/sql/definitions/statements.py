@@ -54,7 +54,6 @@ from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.names import Names, require_populated
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
-from phantomdb.frontends.sql.definitions.field_tags import with_fields_tagged
 from phantomdb.frontends.sql.definitions.named_relations import with_relations_qualified, with_relations_renamed
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.sequences import sequence_options
@@ -229,8 +228,7 @@ def _perform(
     while definition.steps:
         match step := definition.steps.pop(0):  # steps refer to their definition: no cycle may remain
             case ChangeCatalog():
-                apply = partial(_followed, sql, statement, search_path, step.apply, before, definition.notices)
-                created = sql.session.define(rows, apply).created
+                created = sql.session.define(rows, partial(_followed, sql, statement, search_path, step.apply)).created
             case Fill():
                 insert = replace(step.insert(rows.catalog, created), is_first_fill=True)
                 require_populated(rows.catalog, tables_of(plan.Query(insert.source, (), ())))
@@ -296,8 +294,6 @@ def _followed(
     statement: Statement,
     search_path: tuple[str, ...],
     apply: Callable[[Catalog], Change],
-    start: Catalog,
-    notices: list[str],
     catalog: Catalog,
 ) -> Change:
     """Applies a step, with what follows from it for partitions and for the names in other definitions."""
@@ -306,9 +302,6 @@ def _followed(
     is_of_type = statement.node.get("AlterTableStmt", {}).get("objtype") == "OBJECT_TYPE"
     change = followed(catalog, lambda before: partitions.in_step(before, apply(before)), moves_columns=is_of_type)
     _check_temporary(sql, catalog, change.catalog)
-    if statement.kind in ("CreateStmt", "AlterTableStmt", "CreateFunctionStmt", "ViewStmt"):
-        tagged = with_fields_tagged(start, catalog, change.catalog, sql.session.name, notices.append)
-        change = change._replace(catalog=tagged)
     if statement.kind in ("AlterTableStmt", "DropStmt"):
         change = change._replace(catalog=with_row_types_followed(catalog, change.catalog))
     if statement.kind == "AlterTSConfigurationStmt" or _object_type(statement.node) in _MAY_NAME_CONFIGURATIONS:

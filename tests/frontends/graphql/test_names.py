@@ -222,44 +222,6 @@ def test_a_new_column_takes_no_name_from_a_field(table: str, change: str, field:
         assert data_of(db, f"{{ {table} {{ {field} }} }}") == {table: [{field: None}]}
 
 
-@pytest.mark.parametrize(
-    ("change", "table", "field"),
-    [
-        ("ALTER TABLE person ADD issue_id integer REFERENCES person", "person", "issue2 { id }"),
-        ("ALTER TABLE person ADD recent_id integer REFERENCES person", "person", "recent2 { id }"),
-        ("ALTER TABLE issue ADD size_id integer REFERENCES person", "issue", "size2 { id }"),
-        ("CREATE TABLE size (id integer PRIMARY KEY REFERENCES issue)", "issue", "size2 { id }"),
-        ("CREATE OR REPLACE VIEW recent AS SELECT id, author_id, note AS author FROM issue", "recent", "author2"),
-        (
-            "CREATE FUNCTION open_object(issue) RETURNS int STABLE LANGUAGE sql AS 'SELECT 0 + NULL'",
-            "issue",
-            "openObject2",
-        ),
-    ],
-)
-def test_a_new_key_function_or_column_of_a_view_takes_no_name_from_a_field(change: str, table: str, field: str) -> None:
-    kept = KEPT.removesuffix("}") + "recent { author { id } } }"
-    with graphql_database(LINKED) as db:
-        before = data_of(db, kept)
-        db.sql(change)
-        assert data_of(db, kept) == before
-        assert data_of(db, f"{{ {table} {{ {field} }} }}") == {table: [{field.split(maxsplit=1)[0]: None}]}
-
-
-def test_a_key_back_leaves_the_list_its_name() -> None:
-    with graphql_database(f"{LINKED}; DROP VIEW recent; ALTER TABLE person ADD issue_id int REFERENCES issue") as db:
-        found = data_of(db, "{ person { issue { id } issue2 { id } } }")
-        assert found == {"person": [{"issue": [{"id": 5}], "issue2": None}]}
-
-
-def test_a_key_on_old_columns_has_the_same_name_in_any_order_and_tells_what_it_takes() -> None:
-    """As a dump adds its keys."""
-    with graphql_database(f"{LINKED}; ALTER TABLE person ADD issue_id integer") as db, db.session() as session:
-        session.sql("ALTER TABLE person ADD FOREIGN KEY (issue_id) REFERENCES issue")
-        assert ['"issue" of GraphQL has a new meaning' in notice for notice in session.notices] == [True]
-        assert data_of(db, "{ person { issue { id } } }") == {"person": [{"issue": None}]}
-
-
 def test_a_column_that_has_come_second_keeps_its_number_until_it_is_named(tmp_path: Path) -> None:
     """The sample has LINKED, and then ALTER TABLE issue ADD author text."""
     with tarfile.open(TESTS / "samples" / "names-format-8.tar.xz") as sample:
