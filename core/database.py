@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.live.hub import ChangeStream
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.methods import ProgramSession
+    from phantomdb.core.query.sessions.program_transactions import SessionKeyValue
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.feed import Batch
     from phantomdb.core.storage.store import LocalStore
@@ -53,13 +54,28 @@ class KeyValue(Resource, KeySpace):
         super().__init__(use.instance.store.engine, KV_PREFIX)
         self._use, self._threads = use, threads  # keeps the database open while this object lives
 
-    def _keys_of_block(self) -> TransactionKeyValue | None:
-        """KeySpace asks this inside any block, and passes the call on to the result."""
-        transaction = _enclosing_transaction(self._threads)
-        return None if transaction is None else transaction.kv
+    def _keys_of_caller(self, thread: ThreadSession) -> TransactionKeyValue | SessionKeyValue | None:
+        """KeySpace asks this inside any block, and if the thread's session has a say. The result gets the call."""
+        transaction: Transaction | None = enclosing(thread)
+        if transaction is not None:
+            return transaction.kv
+        if (session := thread.session_for_keys()) is None:
+            return None
+        from phantomdb.core.query.sessions import program_transactions
+
+        return program_transactions.SessionKeyValue(session)
+
+    def _require(self, least: Role) -> Session | None:
+        """Checks a call that is part of no transaction. Returns the caller's session, if that has a say."""
+        thread: ThreadSession | None = getattr(self._threads, "own", None)
+        if thread is None or (session := thread.session_for_keys()) is None:
+            return None
+        session.require_keys(least)
+        return session
 
     def snapshot(self, as_of: AsOf = None) -> Snapshot:
         """A read-only view of the keys as they are now, or as of an earlier time inside the retention window."""
+        self._require(Role.READER)
         timestamp = timestamp_of(as_of)
         if timestamp and not isinstance(as_of, int):
             self._use.instance.store.check_timestamp(timestamp)
@@ -384,11 +400,11 @@ class Database(Resource, SessionMethods):
 
     def ingest(self, pairs: Iterable[tuple[bytes, bytes]]) -> int:
         """Adds sorted, distinct (key, value) pairs directly as table files, bypassing log and memtable, and returns
-        their number. All become visible at once. Raises InvalidTransactionState in the block of a transaction."""
-        if _enclosing_transaction(self._threads) is not None:
+        their number. All become visible at once. Raises InvalidTransactionState in a transaction."""
+        if (session := self.kv._require(Role.WRITER)) is not None and session.in_transaction:
             from phantomdb.core.errors.statements import InvalidTransactionState
 
-            raise InvalidTransactionState("no rollback undoes ingest(): call it outside the block, or use kv.write()")
+            raise InvalidTransactionState("no rollback undoes ingest(): call it after the end, or use kv.write()")
         return self.store.ingest(KV_PREFIX, pairs)
 
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Batch]:
@@ -396,6 +412,7 @@ class Database(Resource, SessionMethods):
         committed. Ends after `timeout_s` without a commit; None waits forever."""
         from phantomdb.core.storage.feed import watch
 
+        self.kv._require(Role.READER)
         return watch(self.store, KV_PREFIX, from_ts, timeout_s)
 
     @overload

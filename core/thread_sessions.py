@@ -19,7 +19,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.support.blocks import enclosing
+from phantomdb.core.support.blocks import KEYS_IN_SESSION, enclosing
 
 if TYPE_CHECKING:
     from phantomdb.core.instance import Instance
@@ -48,9 +48,10 @@ class Sessions:
             session.take_identity(*inherited)
         return session
 
-    def open_for_thread(self, inherited: Inherited | None = None) -> Session:
+    def open_for_thread(self, mark: object, inherited: Inherited | None = None) -> Session:
         session = self.open(inherited)
-        session.outlives_joined = True
+        session.outlives_joined, session.thread_mark = True, mark
+        session.note_use_of_keys()
         with self._mutex:
             self._of_threads.add(session)
         return session
@@ -66,19 +67,20 @@ class ThreadSession:
     """The session of one thread, opened at its first use. It is closed when the thread has ended and no transaction
     has borrowed it, which releases its locks without a wait for the garbage collector."""
 
-    __slots__ = ("_session", "_spare", "block_count", "is_lent", "sessions", "sql")
+    __slots__ = ("_session", "block_count", "is_lent", "mark", "sessions", "spare", "sql")
 
-    def __init__(self, sessions: Sessions, session: Session | None = None) -> None:
-        self.sessions, self._session = sessions, session
+    def __init__(self, sessions: Sessions) -> None:
+        self.sessions, self.mark = sessions, object()  # for KEYS_IN_SESSION, which must not keep this object alive
+        self._session: Session | None = None
         self.is_lent = False
         self.block_count = 0  # of the open blocks that it has entered, in any context
-        self._spare: ThreadSession | None = None
+        self.spare: ThreadSession | None = None
         self.sql: Callable[..., Result] | None = None  # cached while every call of the thread runs in the session
 
     @property
     def session(self) -> Session:
         if self._session is None:
-            self._session = self.sessions.open_for_thread()
+            self._session = self.sessions.open_for_thread(self.mark)
         return self._session
 
     def current(self) -> Session:
@@ -86,12 +88,21 @@ class ThreadSession:
         if (transaction := enclosing(self)) is not None:
             joined: Session = transaction._open_session()
             return joined
-        spare = self._spare
+        spare = self.spare
         if spare is not None and not self.is_lent and not spare.session.in_transaction:
-            spare = self._spare = None
+            spare = self.spare = None
         elif spare is None and self.is_lent:
-            spare = self._spare = ThreadSession(self.sessions, self.sessions.open_for_thread(self.inherited()))
+            spare = ThreadSession(self.sessions)
+            spare._session = self.sessions.open_for_thread(spare.mark, self.inherited())
+            self.spare = spare
         return (spare or self).session
+
+    def session_for_keys(self) -> Session | None:
+        """Returns current() if it has a say in the use of keys."""
+        if self.spare is None and self.mark not in KEYS_IN_SESSION and enclosing(self) is None:
+            return None
+        session = self.current()
+        return session if session.in_transaction or session.restricts_keys else None
 
     def runner_of_sql(self) -> Callable[..., Result]:
         """Returns what runs a text in current()."""
@@ -106,7 +117,7 @@ class ThreadSession:
         if (transaction := enclosing(self)) is not None:
             of_block: Inherited | None = transaction._bequest()
             return of_block
-        if self._spare is not None:
+        if self.spare is not None:
             return bequest_of(self.current())
         session = self._session
         if session is not None and self.is_lent and (before := session.settings.after_rollback) is not None:
@@ -119,13 +130,14 @@ class ThreadSession:
             return False
         if (session := self._session) is not None and (session.in_transaction or session.cancellation is not None):
             return False
-        self.is_lent = self._spare is None or self.current() is self._session
+        self.is_lent = self.spare is None or self.current() is self._session
         return self.is_lent
 
     def __del__(self) -> None:
         if self._session is not None and not self._session.engine.store.is_closed:
             with contextlib.suppress(PhantomError):
                 self._session.close()
+        KEYS_IN_SESSION.discard(self.mark)
 
 
 def bequest_of(session: Session) -> Inherited | None:

@@ -16,8 +16,9 @@ from weakref import ref
 
 from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.methods import TransactionMethods
+from phantomdb.core.roles import Role
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
-from phantomdb.core.support.blocks import Block
+from phantomdb.core.support.blocks import KEYS_IN_SESSION, Block
 from phantomdb.core.support.hints import hide
 from phantomdb.core.thread_sessions import ThreadSession, bequest_of
 
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.transaction_state import Savepoint
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.thread_sessions import Inherited
+
+_RESTRICTING = frozenset(("role", "session_authorization", "default_transaction_read_only"))  # settings
 
 
 class Transaction(KeyTransaction, TransactionMethods):
@@ -64,6 +67,13 @@ class Transaction(KeyTransaction, TransactionMethods):
         super().__init__(store, prefix, isolation, age, as_of)
         if as_of:
             self.core.allow_refresh()
+        if self._inherited is not None and not _RESTRICTING.isdisjoint(self._inherited[1].values):
+            self._guard_keys()
+
+    def _guard_keys(self) -> None:
+        keys = self.kv
+        keys.__class__ = _GuardedKeyValue  # the same object, since the program may have kept it
+        vars(keys)["_transaction"] = ref(self)
 
     def _begin_holding(self, function: Callable[..., object] | None = None) -> None:
         super()._begin_holding(function)
@@ -87,6 +97,7 @@ class Transaction(KeyTransaction, TransactionMethods):
         finally:
             self.term.locks.release_all(self.holder)
             later = self._leave(session, is_committed)
+        self._end_block()
         if calls:
             from phantomdb.core.query.sessions.transaction_state import run_after_commit
 
@@ -97,7 +108,8 @@ class Transaction(KeyTransaction, TransactionMethods):
         return timestamp
 
     def rollback(self) -> None:
-        """Discards all writes and ends the transaction."""
+        """Discards all writes and ends the transaction. In the rest of its block, the calls of the database raise
+        TransactionClosed."""
         self.holder.rollback()
         self.term.locks.release_all(self.holder)
         session, self._session = self._session, None
@@ -105,29 +117,41 @@ class Transaction(KeyTransaction, TransactionMethods):
         self._use = None
 
     def _leave(self, session: Session | None, is_committed: bool = False) -> list[PutOff]:
-        """Ends the block, and gives the session back."""
+        """Gives the session back."""
         try:
             return [] if session is None else session.leave(is_committed)
         finally:
-            if self._block is not None and self._host is not None:
-                self._block.end()
-                self._host.block_count -= 1
-                self._host.is_lent &= not self._is_borrower
-            self._block = self._host = self._origin = self._thread = self._inherited = None
+            if self._is_borrower and self._host is not None:
+                self._host.is_lent = self._is_borrower = False
+            self._origin = self._thread = None
+            if self._block is None:  # else it is for what begins in the rest of the block
+                self._inherited = None
+
+    def _end_block(self) -> None:
+        if self._block is not None and self._host is not None:
+            self._block.end()
+            self._host.block_count -= 1
+        self._block = self._host = self._inherited = None
 
     def __enter__(self) -> Self:
         self.core.check_open()
         if self._thread is not None and self._block is None:
             thread = self._host = self._thread()
             self._is_borrower = thread is self._origin and self._session is None and thread.lend()
+            if self._is_borrower and thread.mark in KEYS_IN_SESSION:  # perhaps only since the transaction has begun
+                self._guard_keys()
             self._block, thread.sql, thread.block_count = Block(thread, self), None, thread.block_count + 1
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if kind is None and (self.core.is_open or self._block is not None):
-            self.commit()  # which raises if another has ended the transaction, as pg_terminate_backend() does
-        else:
-            self.rollback()
+        try:
+            if kind is None and (self.core.is_open or self._thread is not None):
+                self.commit()  # which raises if another has ended the transaction, as pg_terminate_backend() does
+            else:
+                self.rollback()
+        finally:
+            if self._block is not None:
+                self._end_block()
 
     @contextmanager
     def savepoint(self) -> Iterator[None]:
@@ -173,6 +197,7 @@ class Transaction(KeyTransaction, TransactionMethods):
         super().__del__()
         if "_session" in vars(self):
             self._leave(self._session)
+            self._end_block()
 
 
 hide(
@@ -205,6 +230,30 @@ hide(
 hide(TransactionKeyValue, "cover", "get_validated", "own_writes")
 
 
+def _guarded(name: str, least: Role) -> Callable[..., object]:
+    method = getattr(TransactionKeyValue, name)
+
+    def call(keys: _GuardedKeyValue, *arguments: object, **named: object) -> object:
+        if (transaction := keys._transaction()) is None:
+            raise TransactionClosed
+        transaction._open_session().require_keys(least)
+        return method(keys, *arguments, **named)
+
+    return call
+
+
+class _GuardedKeyValue(TransactionKeyValue):
+    """What `txn.kv` becomes under a role or READ ONLY. Other transactions pay for no check."""
+
+    _transaction: ref[Transaction]
+
+
+for _name in ("get", "scan"):  # the other reads call these
+    setattr(_GuardedKeyValue, _name, _guarded(_name, Role.READER))
+for _name in ("put", "delete", "write", "delete_range", "get_for_update"):
+    setattr(_GuardedKeyValue, _name, _guarded(_name, Role.WRITER))
+
+
 def _follow_snapshot(joined: ref[Session]) -> None:
     if (session := joined()) is not None:
         session.transaction_state.follow_snapshot()
@@ -215,10 +264,14 @@ class _Joined(KeyTransaction):
     cycle, and a forgotten transaction would keep its locks until the garbage collector runs."""
 
     def __init__(self, transaction: Transaction) -> None:
-        self.is_programs = True
+        self.is_programs, self._transaction = True, ref(transaction)
         self.isolation, self.core, self.kv = transaction.isolation, transaction.core, transaction.kv
         self.term, self.holder = transaction.term, transaction.holder
         self.follow(transaction)
+
+    def _guard_keys(self) -> None:
+        if (transaction := self._transaction()) is not None:
+            transaction._guard_keys()
 
     def follow(self, transaction: Transaction) -> None:
         self.is_pessimistic, self.renews, self.is_holding = (

@@ -17,7 +17,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from types import TracebackType
+from types import AsyncGeneratorType, CoroutineType, GeneratorType, TracebackType
 from typing import TYPE_CHECKING, Literal, Self, TypeVar, get_args
 
 from phantomdb.core._ext.rows.work_limit import require_thread
@@ -44,6 +44,7 @@ STARVING_S = 1.0  # work whose repetitions have failed for so long is unlikely t
 FIRST_PAUSE_S = 0.0005  # of run(): doubles at each conflict, with full jitter
 LONGEST_PAUSE_S = 0.1
 CONCURRENT_UPDATE = "could not serialize access due to concurrent update; run the transaction again"
+_SUSPENDED = frozenset((GeneratorType, CoroutineType, AsyncGeneratorType))
 
 
 class TransactionKeyValue(Resource, TransactionKeySpace):
@@ -106,6 +107,9 @@ class KeyTransaction(Resource, KeyTransactionFields):
                 self.refresh()
             self._make_pessimistic()
             self.renews = True
+
+    def _guard_keys(self) -> None:
+        """From now on each call of a program's `kv` is checked against the role and mode of its session."""
 
     def lock(self, key: bytes, *, timeout_s: float = LOCK_TIMEOUT_S) -> None:
         """Locks a key of the whole store FOR UPDATE, and reads nothing. RetryableConflict: the wait was too long, or a
@@ -275,6 +279,23 @@ def name_of(function: Callable[..., object]) -> str:
     return f"{kind.__module__}.{kind.__qualname__}"
 
 
+def finished(result: T) -> T:
+    """Returns the result of a function of run(). Raises InvalidArgument for a coroutine, or a generator of the program,
+    whose body would run after the commit."""
+    if type(result) not in _SUSPENDED:
+        return result
+    if isinstance(result, GeneratorType):
+        module = "" if result.gi_frame is None else result.gi_frame.f_globals.get("__name__", "")
+        if result.gi_code.co_name == "<genexpr>" or module.startswith("phantomdb."):  # such as the rows of a result
+            return result
+    if isinstance(result, CoroutineType):
+        result.close()  # or Python would warn that it was never awaited
+    raise InvalidArgument(
+        "run() needs a plain function: the body of a generator or of `async def` would run outside of the transaction. "
+        "Return a list, or use phantomdb.aio"
+    )
+
+
 def run(begin: Callable[[int | None], X], function: Callable[[X], T], *, timeout_s: float) -> T:
     """Runs `function` in a transaction and commits, and repeats this while the error is retryable and time is left.
     From the second attempt on, other transactions wait for this one, unless it takes long."""
@@ -289,7 +310,7 @@ def run(begin: Callable[[int | None], X], function: Callable[[X], T], *, timeout
         with transaction:
             if holds:
                 transaction._begin_holding(function)
-            return function(transaction)
+            return finished(function(transaction))
 
     def undo(_conflict: RetryableConflict) -> X | None:
         nonlocal holds

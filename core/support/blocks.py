@@ -13,6 +13,9 @@ from typing import Any
 from weakref import ref
 
 INNERMOST: ContextVar[Block | None] = ContextVar("phantomdb_block", default=None)
+# The marks of the threads whose calls of `db.kv` depend on their session outside of blocks, too: it has a transaction,
+# a role or READ ONLY. All other threads go straight to the engine.
+KEYS_IN_SESSION: set[object] = set()
 
 
 class Block:

@@ -5,6 +5,8 @@
     a; BEGIN; b; COMMIT; c    a and b; then c
 
 A statement that cannot run inside a transaction, such as VACUUM, ends the one before it and runs alone.
+
+The transaction of a program's block goes on after an error, so there the text is undone as by a savepoint.
 """
 
 from __future__ import annotations
@@ -28,6 +30,10 @@ _ONE_BY_ONE = "the text writes more than a transaction may: its statements are c
 
 def run(sql: BaseSqlSession, statements: Sequence[Statement]) -> Result:
     """Runs the statements, and returns the result of the last one. Raises their errors."""
+    state = sql.session.transaction_state
+    transaction, is_outermost = state.transaction, sql.session.cancellation is None
+    if statements and transaction is not None and transaction.is_programs and not state.is_owned and is_outermost:
+        return _run_in_block(sql, statements)
     result, index, has_committed = Result(), 0, False
     while index < len(statements):
         isolation = sql.session.isolation
@@ -40,6 +46,22 @@ def run(sql: BaseSqlSession, statements: Sequence[Statement]) -> Result:
         if not (has_committed or sql.session.in_transaction):
             around = [statement.control for statement in statements[index - 1 : index + 1]]
             has_committed = result.tag == "COMMIT" or "ROLLBACK" not in around
+    return result
+
+
+def _run_in_block(sql: BaseSqlSession, statements: Sequence[Statement]) -> Result:
+    """Runs all statements or none. A text with its own savepoints is undone back to the last statement about one."""
+    session, result = sql.session, Result()
+    transaction, savepoint = session.transaction_state.current()[0], session.mark()
+    try:
+        for statement in statements:
+            result = sql.run_part(statement)
+            if statement.control:
+                savepoint = session.mark()
+    except BaseException:
+        if transaction.is_open:
+            session.return_to(savepoint)
+        raise
     return result
 
 

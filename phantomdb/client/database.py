@@ -35,7 +35,7 @@ from phantomdb.client.turns import Attempts
 from phantomdb.client.upkeep import EmbeddedOnly, value_of
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.roles import AnyRole
-from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation
+from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, finished
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
 
@@ -120,7 +120,8 @@ class RemoteTransaction(api.TransactionMethods, _Collections):
         return BLOCKING.finish(self._source.commit())
 
     def rollback(self) -> None:
-        """Ends the transaction without effect."""
+        """Ends the transaction without effect. In the rest of its block, the calls of the database raise
+        TransactionClosed."""
         BLOCKING.finish(self._source.rollback())
 
     @contextmanager
@@ -138,6 +139,7 @@ class RemoteTransaction(api.TransactionMethods, _Collections):
             self.rollback()  # unused so far, and a block may borrow the session that holds temporary tables or locks
             return self._begin(has_block=True)
         self._threads.enter(self._source)
+        self._source.awaits_exit = True
         return self
 
     def __exit__(
@@ -183,7 +185,8 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         """Begins a transaction, like Database.transaction(). That of a session() needs no block to have the session's
         calls."""
         transaction = RemoteTransaction(self._pool, self._source, isolation, self._settings_now())
-        return transaction._begin(has_block=self._pool.target.is_session)
+        transaction._begin(has_block=self._pool.target.is_session)._source.awaits_exit = False
+        return transaction
 
     def run(
         self,
@@ -200,7 +203,9 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
             transaction = RemoteTransaction(self._pool, self._source, isolation, settings)
             with attempts, transaction._begin(*attempts.turn(), has_block=True, is_repeated=True):
                 attempts.note_begun()
-                return function(transaction)
+                if (patience_s := attempts.patience_s) is not None:
+                    BLOCKING.finish(transaction._source.limit_waits(patience_s))
+                return finished(function(transaction))
 
     def live(self, text: str, parameters: Parameters = ()) -> RemoteSubscription[LiveUpdate]:
         """The result of a SQL query, kept up to date, like Database.live()."""

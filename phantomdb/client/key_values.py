@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from functools import partial
 from typing import Any, Self
 
 from phantomdb.client import files, upkeep
@@ -10,8 +11,9 @@ from phantomdb.client.connection import Connection
 from phantomdb.client.pages import Paged
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, Only, Operation, Source, method
+from phantomdb.client.states import NONE, SessionState
 from phantomdb.client.upkeep import value_of
-from phantomdb.core.errors import SnapshotClosed
+from phantomdb.core.errors import SnapshotClosed, TransactionClosed
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.protocol.answers import Done
@@ -52,6 +54,21 @@ async def _pairs(
     return Paged.of(connection, answer, lambda page: list(map(tuple, page)))
 
 
+class _TransactionScan(Iterator[Pair]):
+    """Ends with its transaction, whether or not its pairs have arrived, so that its size makes no difference."""
+
+    def __init__(self, session: SessionState, pairs: Paged[Pair]) -> None:
+        self._session, self._ended_count, self._pairs = session, session.ended_count, pairs
+
+    def __next__(self) -> Pair:
+        if self._session.ended_count != self._ended_count:
+            raise TransactionClosed
+        return next(self._pairs)
+
+    def close(self) -> None:
+        self._pairs.close()
+
+
 async def scan(
     connection: Connection,
     start: bytes | None = None,
@@ -60,7 +77,10 @@ async def scan(
     limit: int | None = None,
 ) -> Any:
     """The pairs of key and value in order, of one snapshot: an iterator, or a list if it is awaited."""
-    return await (await _pairs(connection, start, stop, reverse, limit)).as_suits(connection)
+    pairs = await _pairs(connection, start, stop, reverse, limit)
+    if connection.session.transaction is NONE:
+        return await pairs.as_suits(connection)
+    return await pairs.as_suits(connection, partial(_TransactionScan, connection.session))
 
 
 async def range_scan(connection: Connection, start: bytes | None, count: int) -> list[Pair]:

@@ -42,6 +42,7 @@ class SessionState:
 
     def __init__(self) -> None:
         self.transaction = NONE
+        self.ended_count = 0  # of its transactions
         self.is_lost = False  # the transaction, or what the session held
         self.holds_state = False  # temporary tables or the like, which no rollback removes
         self.commit_leaves_state = False  # the open transaction has made such, or has made a SET
@@ -70,9 +71,10 @@ class SessionState:
         if self.transaction is BEGUN:
             self.commit_leaves_state = State.HOLDS_AFTER_COMMIT in state or State.HOLDS_STATE in state
             return
+        was_open = self.transaction is not NONE
         self.transaction = FAILED_BLOCK if State.FAILED in state else BLOCK if State.IN_TRANSACTION in state else NONE
         if self.transaction is NONE:
-            self.holds_state = State.HOLDS_STATE in state
+            self.holds_state, self.ended_count = State.HOLDS_STATE in state, self.ended_count + was_open
         else:
             self.holds_state |= State.HOLDS_AFTER_END in state
             self.has_changed_locks = bool(number & _CHANGED_LOCKS)
@@ -92,6 +94,7 @@ class SessionState:
     def end_transaction(self) -> None:
         self.is_lost = self.is_lost and self.holds_state
         self.transaction, self.commit_leaves_state = NONE, False
+        self.ended_count += 1
 
     def effects(self, name: str, arguments: Sequence[Any]) -> list[Effect]:
         """What a call does to the transaction, statement by statement."""

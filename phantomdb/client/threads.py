@@ -122,7 +122,7 @@ def _enclosing(thread: _Thread) -> Transaction | None:
     """Returns the transaction to which a call belongs. That of a signal handler cannot."""
     transaction: Transaction | None = enclosing(thread)
     if transaction is None or (connection := transaction.connection) is None:
-        return None
+        return transaction  # one that was rolled back refuses the call
     return None if connection.state is CALLING and _is_calling_here(connection) else transaction
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
@@ -35,6 +36,7 @@ class Transaction(Source):
     ) -> None:
         self.is_borrowed, self._settings = is_borrowed, settings
         self.block: Block | None = None  # once it has been entered
+        self.awaits_exit = True  # its block lasts until end(), so that no call after a rollback commits by itself
         self.connection: Connection | None = connection  # None once its end has begun
         self._driver, self._release = connection.driver, release
         self._snapshot_timestamp = 0  # once it has ended
@@ -107,6 +109,12 @@ class Transaction(Source):
         connection.unread.clear()
         connection.session.transaction, connection.snapshot_timestamp = BEGUN, Done.value_of(answer)
 
+    async def limit_waits(self, timeout_s: float) -> None:
+        """Lets no statement wait longer for a lock, unless the session has a lock_timeout of its own."""
+        connection = self.own()
+        if "lock_timeout" not in connection.session.settings:
+            await connection.call("sql", f"SET LOCAL lock_timeout = {math.ceil(timeout_s * 1000)}", ())
+
     async def commit(self) -> int:
         connection = self.own()
         if connection.unread:
@@ -114,6 +122,7 @@ class Transaction(Source):
             await self.rollback()
             raise error
         timestamp: int = await self._end(connection, connection.call, "commit")
+        self._end_block()
         return timestamp
 
     async def rollback(self, error: BaseException | None = None) -> None:
@@ -129,6 +138,7 @@ class Transaction(Source):
 
     def end(self, error: BaseException | None) -> Steps[object]:
         """At the end of a `with` block."""
+        self._end_block()
         return self.commit() if error is None and self.connection is not None else self.rollback(error)
 
     async def _end(self, connection: Connection, call: Operation, name: str) -> Any:
@@ -153,6 +163,10 @@ class Transaction(Source):
     def _leave(self, connection: Connection) -> None:
         """Takes no further calls."""
         self.connection, self._snapshot_timestamp = None, connection.snapshot_timestamp
+        if not self.awaits_exit:
+            self._end_block()
+
+    def _end_block(self) -> None:
         if self.block is not None:
             self.block.end()
 
@@ -207,7 +221,9 @@ class Transaction(Source):
             connection.post("rollback_to", mark)
             raise
 
-    __del__ = abandon
+    def __del__(self) -> None:
+        self._end_block()
+        self.abandon()
 
 
 async def settings_now(caller: Connection | None, known: dict[str, str]) -> dict[str, str]:

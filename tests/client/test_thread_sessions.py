@@ -214,7 +214,7 @@ def test_a_block_outlasts_its_thread_and_ends_in_another(db):
     txn.__exit__(None, None, None)
     with db.transaction() as txn:
         collection = txn["memo"]
-        in_thread(txn.rollback)
+        in_thread(txn.commit)
         db.sql(ADD, [4, "di"])
     with pytest.raises(errors.TransactionClosed):
         collection.delete_many({})

@@ -28,8 +28,9 @@ from .status cimport BUSY, CORRUPTION, NO_OFFSET, SNAPSHOT_CLOSED, TOO_LARGE, fa
 from .value_log.values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read, value_log_sync
 from .tree.view cimport View, view_changed_range, view_get, view_prefetch
 
-cdef object INNERMOST                # a C variable, which the import sets: every call reads it
-from phantomdb.core.support.blocks import INNERMOST
+cdef object INNERMOST                # C variables, which the import sets: every call reads them
+cdef set KEYS_IN_SESSION
+from phantomdb.core.support.blocks import INNERMOST, KEYS_IN_SESSION
 
 cdef enum:
     ENTRY_BYTES = 96                 # a memtable's maximum overhead per write
@@ -231,12 +232,16 @@ cdef object read_key(Engine engine, uint8_t prefix, object key, uint64_t snapsho
     return value
 
 
-cdef inline object keys_of_block(Reader keys):
-    """The keys of the transaction whose block encloses a call of `db.kv`, or None. `db.kv` overrides
-    `_keys_of_block()`; the engine's own keyspaces and all snapshots stay out of blocks."""
-    if get_value(INNERMOST) is None or type(keys) is KeySpace or not isinstance(keys, KeySpace):
+cdef inline object keys_of_caller(Reader keys):
+    """The keys of the transaction or session that takes a call of `db.kv`, or None. `db.kv` has `_threads` and
+    `_keys_of_caller()`; the engine's own keyspaces and all snapshots belong to no caller."""
+    cdef bint is_outside = get_value(INNERMOST) is None
+    if (is_outside and not KEYS_IN_SESSION) or type(keys) is KeySpace or not isinstance(keys, KeySpace):
         return None
-    return keys._keys_of_block()
+    thread = getattr(keys._threads, "own", None)
+    if thread is None or (is_outside and thread.spare is None and thread.mark not in KEYS_IN_SESSION):
+        return None
+    return keys._keys_of_caller(thread)
 
 
 @cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
@@ -255,7 +260,7 @@ cdef class Reader:
         """The value of `key` (bytes or a buffer), or None."""
         if self.is_closed:
             raise_status(SNAPSHOT_CLOSED)
-        if (inside := keys_of_block(self)) is not None:
+        if (inside := keys_of_caller(self)) is not None:
             return inside.get(key)
         return read_key(self.engine, self.prefix, key, self.snapshot_ts)
 
@@ -268,7 +273,7 @@ cdef class Reader:
         cdef list values
         if self.is_closed:
             raise_status(SNAPSHOT_CLOSED)
-        if (inside := keys_of_block(self)) is not None:
+        if (inside := keys_of_caller(self)) is not None:
             return inside.multi_get(keys)
         return read_keys(self.engine, self.prefix, keys if type(keys) is list else list(keys), snapshot)
 
@@ -278,7 +283,7 @@ cdef class Reader:
         cdef Scan scan
         if self.is_closed:
             raise_status(SNAPSHOT_CLOSED)
-        if (inside := keys_of_block(self)) is not None:
+        if (inside := keys_of_caller(self)) is not None:
             return inside.scan(start, stop, reverse, limit)
         scan = open_scan(self.engine, self.prefix, start, stop, reverse, limit, self.snapshot_ts, NULL, NULL, 0)
         if self.snapshot_ts:
@@ -287,7 +292,7 @@ cdef class Reader:
 
     def range_scan(self, start, count):
         """The first `count` (key, value) pairs with key >= start as a list: scan() for short ranges, in one call."""
-        if (inside := keys_of_block(self)) is not None:
+        if (inside := keys_of_caller(self)) is not None:
             return list(inside.scan(start, None, False, count))
         cdef Scan scan = self.scan(start, None, False, count)
         cdef list rows = []
@@ -402,7 +407,7 @@ cdef list read_keys(Engine engine, uint8_t prefix, list keys, uint64_t snapshot)
 
 
 cdef class KeySpace(Reader):
-    """Ordered bytes to bytes. Each call is a transaction of its own, except in a block of Database.transaction()."""
+    """Ordered bytes to bytes. Each call is a transaction of its own, unless its thread has begun one."""
 
     def put(self, key, value):
         """Sets `key` to `value` (bytes or buffers)."""
@@ -410,7 +415,7 @@ cdef class KeySpace(Reader):
         cdef Key internal_key
         cdef Input value_bytes
         cdef size_t size
-        if (inside := keys_of_block(self)) is not None:
+        if (inside := keys_of_caller(self)) is not None:
             return inside.put(key, value)
         if value is None:
             raise TypeError("a value must be bytes or a buffer, not NoneType (delete() removes a key)")
@@ -432,13 +437,13 @@ cdef class KeySpace(Reader):
 
     def delete(self, key):
         """Removes `key`; nothing happens when it is not there."""
-        if (inside := keys_of_block(self)) is not None:
+        if (inside := keys_of_caller(self)) is not None:
             return inside.delete(key)
         write_one(self.engine, self.prefix, key, None)
 
     def write(self, pairs):
         """Applies all (key, value) pairs at once; a value of None deletes. A mapping may be given as well."""
-        if (inside := keys_of_block(self)) is not None:
+        if (inside := keys_of_caller(self)) is not None:
             return inside.write(pairs)
         cdef Payload payload
         cdef uint32_t turn = self.engine.begin_values()
@@ -462,7 +467,7 @@ cdef class KeySpace(Reader):
         """Removes all keys with start <= key < stop in one step, however many; None is an open end."""
         cdef Key low, high
         cdef Payload payload
-        if (inside := keys_of_block(self)) is not None:
+        if (inside := keys_of_caller(self)) is not None:
             return inside.delete_range(start, stop)
         memset(&payload, 0, sizeof(Payload))
         low.data = low.storage
@@ -478,9 +483,6 @@ cdef class KeySpace(Reader):
             key_free(&low)
             key_free(&high)
             free(payload.data)
-
-    def _keys_of_block(self):
-        return None
 
     def snapshot_at(self, uint64_t timestamp):
         """A Snapshot as of `timestamp` (0: now)."""

@@ -20,7 +20,7 @@ from phantomdb.core.query.sessions.program_transactions import (
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.limits import KV_PREFIX
-from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, KeyTransaction, run
+from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, KeyTransaction, finished, run
 
 if TYPE_CHECKING:
     from phantomdb.core.consumers.stream import ConsumerStream
@@ -39,7 +39,7 @@ class ProgramSession(Session, SessionMethods):
 
     @property
     def kv(self) -> SessionKeyValue:
-        """Keys and values, in the session's transaction if transaction() or run() has begun one."""
+        """Keys and values, in the session's transaction if one is open."""
         return SessionKeyValue(self)
 
     def transaction(self, *, isolation: Isolation = "serializable") -> SessionTransaction:
@@ -79,7 +79,7 @@ class ProgramSession(Session, SessionMethods):
         def attempt(_transaction: KeyTransaction) -> T:
             self.transaction_state.follow_snapshot()  # which a wait for its turn has moved
             with SessionTransaction(self, is_run=True) as transaction:
-                return function(transaction)
+                return finished(function(transaction))
 
         try:
             return run(begin, attempt, timeout_s=timeout_s)
@@ -143,7 +143,7 @@ class ProgramSession(Session, SessionMethods):
         """Like Database.watch(). Raises InsufficientPrivilege."""
         from phantomdb.core.storage.feed import watch
 
-        self.identity.require(Role.READER, "use keys and values")
+        self.require_keys(Role.READER)
         return watch(self.engine.store, KV_PREFIX, from_ts, timeout_s)
 
     def __enter__(self) -> Self:

@@ -19,23 +19,28 @@ from phantomdb.core.support.resource import Resource
 _SAVEPOINT = "\0"  # no statement can name it
 
 
+def keys_in(session: Session, least: Role) -> KeySpace | TransactionKeyValue:
+    """Returns the keys for one call that needs the role `least`: those of the transaction that the session's client has
+    begun, if any. Raises the errors of Session.require_keys()."""
+    state = session.transaction_state
+    if state.is_failed:
+        state.refuse()
+    session.require_keys(least)
+    if (transaction := state.transaction) is None or state.is_autocommit or transaction.holder.is_implicit:
+        return KeySpace(session.engine.store.engine, KV_PREFIX)
+    keys = TransactionKeyValue(transaction.core, KV_PREFIX, transaction.term, transaction.holder)
+    keys._after_refresh = state.follow_snapshot
+    return keys
+
+
 class SessionKeyValue:
-    """Keys and values with the rights of a session's role. Its methods may raise InsufficientPrivilege."""
+    """Keys and values in a session. Its methods may raise InsufficientPrivilege and ReadOnlyTransaction."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
 
     def _keys(self, least: Role) -> KeySpace | TransactionKeyValue:
-        session, state = self._session, self._session.transaction_state
-        session.identity.require(Role.READER, "use keys and values")
-        session.identity.require(least, "change keys")
-        if (transaction := state.transaction) is None or not transaction.is_programs:
-            return KeySpace(session.engine.store.engine, KV_PREFIX)
-        if state.is_failed:
-            state.refuse()
-        keys = TransactionKeyValue(transaction.core, KV_PREFIX, transaction.term, transaction.holder)
-        keys._after_refresh = state.follow_snapshot
-        return keys
+        return keys_in(self._session, least)
 
     def get(self, key: bytes) -> bytes | None:
         return self._keys(Role.READER).get(key)

@@ -47,6 +47,7 @@ from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
+from phantomdb.core.support.blocks import KEYS_IN_SESSION
 from phantomdb.core.support.budgets import charged_to
 from phantomdb.core.support.long_calls import cancel_fast
 from phantomdb.core.support.nesting import with_free_stack
@@ -73,6 +74,7 @@ class Session(SessionState):
 
     is_implicit = False  # Database has made it for a thread, so to the program its frontends are the database's
     outlives_joined = False  # it keeps its settings, temporary objects and locks after a transaction of join()
+    thread_mark: object = None  # of the thread whose `db.kv` follows this session
 
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
@@ -131,6 +133,15 @@ class Session(SessionState):
         if self.identity.role is not Role.ADMIN and (rows := self.transaction_state.rows) is not None:
             rows.trusts_locks = False
         self._choose_executor()
+        self.note_use_of_keys()
+
+    def note_use_of_keys(self) -> None:
+        """Makes `db.kv` and `txn.kv` ask this session while it has a say. They do not otherwise, for speed."""
+        transaction, mark = self.transaction_state.transaction, self.thread_mark
+        if (is_restricted := self.restricts_keys) and transaction is not None:
+            transaction._guard_keys()
+        if mark is not None:
+            (KEYS_IN_SESSION.add if is_restricted or transaction is not None else KEYS_IN_SESSION.discard)(mark)
 
     def _choose_executor(self) -> None:
         """Chooses the executor for the role. Only the admin's plans run without the guard."""
@@ -286,6 +297,8 @@ class Session(SessionState):
             read_only = settings.values.get("default_transaction_read_only") == "on"
         self._open(isolation or settings.default_isolation, is_optimistic)
         state.is_read_only, state.has_queried = read_only, False
+        if self.thread_mark is not None:
+            KEYS_IN_SESSION.add(self.thread_mark)
 
     def commit(self) -> None:
         """Commits; a failed transaction is rolled back instead, as in PostgreSQL. Raises InvalidTransactionState if
@@ -378,6 +391,8 @@ class Session(SessionState):
         state.pending_builds.clear()
         if state.after_commit:
             state.after_commit = []  # a new list, since the one who commits has the old one
+        if self.thread_mark in KEYS_IN_SESSION:
+            self.note_use_of_keys()
 
     def set_isolation(self, isolation: Isolation) -> None:
         """Sets the level of the open transaction, which must not have read or written yet. May raise
@@ -409,6 +424,8 @@ class Session(SessionState):
         is_read_only = state.is_declared_read_only
         self._start(transaction)
         state.is_owned, state.is_read_only = False, is_read_only
+        if self.restricts_keys:
+            transaction._guard_keys()
 
     def check_deferred(self) -> None:
         """Checks deferred constraints before a joined transaction commits. May raise IntegrityViolation."""

@@ -23,6 +23,7 @@ from phantomdb.core._ext.sessions.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.context import WITHOUT_TRANSACTION, Configuration, Sequences, StatementContext
+from phantomdb.core.errors.statements import ReadOnlyTransaction
 from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
 from phantomdb.core.query.sessions.settings import Notices, Scope, Settings, SettingsSnapshot, plpgsql_options
@@ -172,6 +173,25 @@ class SessionState(SessionFields):
     def note_role(self) -> None:
         """Called by `identity` when the role may have changed."""
 
+    @property
+    def restricts_keys(self) -> bool:
+        """Whether its role or READ ONLY may forbid some use of keys and values."""
+        state = self.transaction_state
+        is_read_only = state.is_read_only or self.settings.values.get("default_transaction_read_only") == "on"
+        return is_read_only or not (state.is_admins and self.identity.may_write)
+
+    def note_use_of_keys(self) -> None:
+        """Called when `restricts_keys` may have changed."""
+
+    def require_keys(self, least: Role) -> None:
+        """Checks a read of keys and values, or with Role.WRITER a change. Raises InsufficientPrivilege and
+        ReadOnlyTransaction."""
+        self.identity.require(Role.READER, "use keys and values")
+        if least is not Role.READER:
+            self.identity.require(least, "change keys")
+            if self.transaction_state.is_declared_read_only:
+                raise ReadOnlyTransaction("cannot change keys in a read-only transaction")
+
     def _follow_settings(self) -> None:
         """Updates what follows from the settings, after earlier ones were restored."""
         self.search_path = self.settings.search_path
@@ -187,6 +207,7 @@ class SessionState(SessionFields):
             self.settings.change_in_transaction(change, is_local=is_local)
         elif not is_local:
             change()
+        self.note_use_of_keys()
 
     def take_identity(self, other: SessionState, settings: SettingsSnapshot | None = None) -> None:
         """Makes a new session see what `other` sees. With a snapshot of the other's `settings` it gets these instead,

@@ -473,6 +473,7 @@ def _set_transaction(session: Session, name: str, setting: Setting, value: str |
     if session.transaction_state.is_read_only and not only_reads and not session.is_before_first_query():
         raise ActiveTransaction("transaction read-write mode must be set before any query, and outside of savepoints")
     session.transaction_state.is_read_only = only_reads
+    session.note_use_of_keys()
 
 
 def _show_as(session: Session, name: str, value: str) -> None:

@@ -228,6 +228,8 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
                 )
                 attempts.note_begun()
                 async with transaction:
+                    if (patience_s := attempts.patience_s) is not None:
+                        await transaction._source.limit_waits(patience_s)
                     return await function(transaction)
 
     def live(self, text: str, parameters: Parameters = ()) -> AsyncSubscription[LiveUpdate]:

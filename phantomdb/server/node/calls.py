@@ -32,9 +32,10 @@ from phantomdb.core.errors import (
 from phantomdb.core.errors.statements import StatementCancelled, UndefinedCursor
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.identity import require
+from phantomdb.core.query.sessions.program_transactions import keys_in
 from phantomdb.core.roles import Role, role_named
 from phantomdb.core.storage.term import LOST
-from phantomdb.core.storage.transactions import ISOLATIONS
+from phantomdb.core.storage.transactions import ISOLATIONS, TransactionKeyValue
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
 from phantomdb.core.values.outputs import document_rows
@@ -685,25 +686,23 @@ class Calls(SessionCalls):
     # ---------------------------------------------------------------- keys and values
 
     def call_kv(self, method: str, *arguments: Any) -> Answer:
-        is_inside = self.transaction is not None
-        if method == "get_for_update" and not is_inside:
-            raise InvalidArgument("get_for_update needs a transaction: send begin first")
-        (self.inner or self.session).identity.require(Role.READER, "use keys and values")
-        if method not in ("get", "multi_get", "scan", "snapshot"):
-            (self.inner or self.session).identity.require(Role.WRITER, "change keys")
-            if self.receipts is not None and not is_inside:
-                with self.database._transaction_at(0, "serializable") as transaction:  # it reads nothing
-                    getattr(transaction.kv, method)(*arguments)
-                    self.receipts.take(transaction, is_all=False, answer=Done().wire())
-                return Done()
+        writes = method not in ("get", "multi_get", "scan", "snapshot")
+        keys = keys_in(self.inner or self.session, Role.WRITER if writes else Role.READER)
+        if method == "get_for_update":
+            if not isinstance(keys, TransactionKeyValue):
+                raise InvalidArgument("get_for_update needs a transaction: send begin first")
+            key, timeout_s = arguments
+            return Done(keys.get_for_update(key, timeout_s=timeout_s))
+        if writes and self.receipts is not None and not self.in_transaction:
+            with self.database._transaction_at(0, "serializable") as transaction:  # it reads nothing
+                getattr(transaction.kv, method)(*arguments)
+                self.receipts.take(transaction, is_all=False, answer=Done().wire())
+            return Done()
         if method == "snapshot":
             number = next(self._numbers)
             self._snapshots[number] = snapshot = self.database.kv.snapshot_at(*arguments)
             return Done([number, snapshot.timestamp])
-        if method == "get_for_update":
-            key, timeout_s = arguments
-            return Done(self._open().kv.get_for_update(key, timeout_s=timeout_s))
-        return self._read(self._open().kv if is_inside else self.database.kv, method, arguments)
+        return self._read(keys, method, arguments)
 
     def call_snapshot(self, number: int, method: str, *arguments: object) -> Answer:
         """Read keys and values from a snapshot."""

@@ -143,7 +143,8 @@ class FastCalls:
         if method == "get" and value is None:
             return Done.status, self._keys.get(key)
         session, receipts = self._session, self._calls.receipts
-        if not session.identity.may_write or (receipts is not None and receipts.has(number)):
+        is_refused = not session.identity.may_write or session.transaction_state.is_declared_read_only
+        if is_refused or (receipts is not None and receipts.has(number)):
             return None
         if method == "put" and type(value) is bytes and len(value) <= self._store.options.value_threshold_bytes:
             call, written = [number, "kv", method, key, value], value
