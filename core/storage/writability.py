@@ -3,17 +3,35 @@ disks (cluster/control/health.py)."""
 
 from __future__ import annotations
 
+import os
 import threading
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
+from weakref import WeakValueDictionary
 
 from phantomdb.core._ext.storage.disk.files import CREATE
+from phantomdb.core._ext.storage.status import io_observers
 from phantomdb.core.errors import ReadOnlyDatabase, StorageError, WritesStopped
 from phantomdb.core.storage.file_names import run_name
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.reserve import Reserve, Store
+
+REFUSAL_S = 10.0  # for so long a refused write counts, since a probe cannot repeat it
+_by_folder: WeakValueDictionary[str, Writability] = WeakValueDictionary()
+
+
+def _note_refusal(message: str, path: str | None, errno: int | None) -> None:
+    """Sees each error of input or output in this process. One of a commit leaves no other trace."""
+    if path is None or not message.startswith("cannot write") or not path.endswith((".values", ".log")):
+        return
+    if (writability := _by_folder.get(os.path.dirname(path))) is not None:
+        writability.refusal = time.monotonic(), StorageError(message, path=path, errno=errno)
+
+
+io_observers.append(_note_refusal)
 
 
 class Writability:
@@ -24,6 +42,8 @@ class Writability:
         self.has_stopped = False  # until the database is opened again
         self._logged: dict[str, str | None] = {}  # by the check that has found it
         self._probing = threading.Lock()
+        self.refusal: tuple[float, StorageError] | None = None  # the last write of a commit that has failed, and when
+        _by_folder[os.path.dirname(store.path(run_name(0)))] = self
 
     @property
     def _is_checked(self) -> bool:
@@ -39,10 +59,12 @@ class Writability:
             reason = ReadOnlyDatabase() if self._store.is_lost else WritesStopped()
         elif self._reserve.is_full:
             reason = "the disk is full"
+        elif reason is None and (refusal := self.refusal) is not None and time.monotonic() - refusal[0] < REFUSAL_S:
+            reason = refusal[1]
         return self._noted("look", reason)
 
     def probe(self) -> bool:
-        """Whether writes succeed. It writes a byte, since a commit that the disk refuses leaves no trace."""
+        """Whether writes succeed. It writes a byte, since a server that is not ready gets no commits to try."""
         if not self._is_checked:
             return True
         files, reason = self._store.file_system, None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import logging
+import math
 import shutil
 from pathlib import Path
 
@@ -13,6 +14,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage import writability
 from phantomdb.server import application
 from phantomdb.server.backups import schedule
 from phantomdb.server.options import ServerOptions
@@ -50,6 +52,23 @@ def test_a_disk_that_refuses_writes_fails_readiness_while_it_does(caplog: pytest
         disk.fail("pwrite", path_contains=".run", errno=errno.EROFS)
         assert [probe(client, path) for path in ("/ready", "/health")] == [(503, "cannot_write"), (200, None)]
         assert "cannot write" in caplog.text and probe(client, "/ready") == (200, None)
+
+
+def test_a_refused_large_value_fails_readiness_for_a_while(
+    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    disk = FaultyFileSystem(MemoryFileSystem())
+    with phantomdb.open("/db", file_system=disk) as db, web_server(application(db)) as client:
+        db.kv.put(b"a", bytes(50_000))
+        monkeypatch.setattr(writability, "REFUSAL_S", math.inf)
+        disk.fail("pwrite", path_contains=".values", errno=errno.EFBIG)
+        with pytest.raises(phantomdb.errors.StorageError):
+            db.kv.put(b"b", bytes(50_000))
+        db.kv.put(b"small", b"")
+        until(lambda: ".values" in caplog.text)  # without being asked
+        assert [probe(client, path) for path in ("/ready", "/health")] == [(503, "cannot_write"), (200, None)]
+        monkeypatch.setattr(writability, "REFUSAL_S", 0)
+        assert probe(client, "/ready") == (200, None) and "can write again" in caplog.text
 
 
 def test_a_removed_folder_fails_both_probes(tmp_path: Path) -> None:

@@ -24,6 +24,7 @@ NOT_LEADER: Final[int]
 COMMIT_UNKNOWN: Final[int]
 READ_ONLY: Final[int]
 WRITE_SET_FULL: Final[int]
+io_observers: list[Callable[[str, str | None, int | None], None]]  # they get the message, path and errno of an IO_ERROR
 
 def keep_raised(error: BaseException) -> None:
     """Keeps an exception that C code cannot carry, until this thread raises the status for it."""

@@ -27,6 +27,7 @@ globals().update(
 
 cdef dict _exceptions = {}          # status -> exception class, filled by core/errors
 cdef object _raised = _local()      # `error`: what keep_raised() has kept
+io_observers = []                   # each is called with every IO_ERROR before it is raised, and must not block
 
 
 cdef ErrorDetail *error_detail() noexcept nogil:
@@ -74,6 +75,9 @@ cdef int raise_status(int status) except -1:
     offset = None if detail.offset == <uint64_t> NO_OFFSET else detail.offset
     errno_value = detail.errno_value or None
     detail.status = OK
+    if status == IO_ERROR:
+        for observe in io_observers:
+            observe(message, path, errno_value)
     raise error_class(message, path=path, offset=offset, errno=errno_value)
 
 
