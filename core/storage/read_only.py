@@ -11,12 +11,14 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import os
+import re
 import shutil
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.disk.folders import take
-from phantomdb.core.errors import DatabaseLocked, FileMissing
+from phantomdb.core.errors import DatabaseLocked, FileMissing, PhantomError
 from phantomdb.core.storage.file_names import CURRENT, LOCK, is_ours, numbered
 from phantomdb.core.storage.manifest import require_finished
 from phantomdb.core.storage.store import LocalStore
@@ -25,6 +27,8 @@ from phantomdb.core.support.temporary import TemporaryFolder
 
 if TYPE_CHECKING:
     from phantomdb.core.options import Options
+
+_OURS = re.compile(r".*/phantomdb-\w{8}/data")  # the temporary folder, which is gone when an error gets to a caller
 
 
 class ReadOnlyStore(LocalStore):
@@ -52,7 +56,8 @@ class ReadOnlyStore(LocalStore):
                     os.symlink(source, target)
                 elif name != LOCK:
                     shutil.copyfile(source, target)
-            super().__init__(data, replace(options, create=False, read_only=True))
+            with naming_originals(home):
+                super().__init__(data, replace(options, create=False, read_only=True))
         except BaseException:
             self._let_go()
             raise
@@ -73,6 +78,18 @@ class ReadOnlyStore(LocalStore):
         reading, self._reading = self._reading, -1
         if reading >= 0:
             os.close(reading)
+
+
+@contextlib.contextmanager
+def naming_originals(directory: str | os.PathLike[str]) -> Iterator[None]:
+    """For a block that opens `directory` for reading only: its errors name the files there, not our links to them."""
+    try:
+        yield
+    except PhantomError as error:
+        if error.path is not None and _OURS.fullmatch(data := os.path.dirname(error.path)):
+            home = os.path.abspath(directory)
+            error.args, error.path = (str(error).replace(data, home),), error.path.replace(data, home)
+        raise
 
 
 def _lock_file(path: str) -> int:

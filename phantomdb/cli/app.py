@@ -198,11 +198,17 @@ Target = Annotated[
         help="The folder of a database, created if there is none; or a server's URL, phantomdb://[KEY@]host:port/name.",
     ),
 ]
+ExistingTarget = Annotated[
+    str,
+    typer.Argument(
+        metavar="DIR|URL", help="The folder of a database; or a server's URL, phantomdb://[KEY@]host:port/name."
+    ),
+]
 
 
 @app.command()
 def backup(
-    target: Target,
+    target: ExistingTarget,
     folder: Annotated[Path, typer.Argument(metavar="BACKUP", help="A new folder; for a URL, on the server.")],
     since: Annotated[
         Path | None,
@@ -222,7 +228,7 @@ def backup(
 
 @app.command()
 def copy(
-    target: Annotated[str, typer.Argument(metavar="DIR|URL", help="The folder of a database, or a server's URL.")],
+    target: ExistingTarget,
     folder: Annotated[Path, typer.Argument(metavar="COPY", help="A new folder; for a URL, on the server.")],
     as_of: Annotated[
         str | None,
@@ -424,7 +430,7 @@ def _names(text: str | None) -> list[str]:
 
 @app.command()
 def export(
-    target: Target,
+    target: ExistingTarget,
     what: Annotated[str, typer.Argument(metavar="TABLE|QUERY", help="A table, optionally with schema, or a query.")],
     file: Annotated[str, typer.Argument(metavar="FILE", help="Where to write; - is standard output.")],
     format_name: FileFormatName = None,

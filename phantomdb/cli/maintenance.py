@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from datetime import datetime
 from pathlib import Path
 
@@ -116,9 +118,13 @@ def copy(
     console().print(f"{name} is copied to {path}{where}", markup=False)
 
 
-def _open_backup(folder: Path) -> phantomdb.Database:
+@contextmanager
+def _open_backup(folder: Path) -> Iterator[phantomdb.Database]:
     """Opens a backup with all its history, however old. Opened for writing, it could be compacted and lose that."""
-    return phantomdb.open(folder, read_only=True, retention_s=KEPT_S)
+    from phantomdb.core.storage.read_only import naming_originals
+
+    with naming_originals(folder), phantomdb.open(folder, read_only=True, retention_s=KEPT_S) as db:
+        yield db
 
 
 def time_of(text: str) -> datetime:

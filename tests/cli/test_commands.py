@@ -318,6 +318,23 @@ def test_restore_leaves_the_backup_as_it_is(command: Command, tmp_path: Path) ->
         assert db.kv.get(b"7") == b"9"
 
 
+@pytest.mark.parametrize("pattern", ["*.table", "MANIFEST-*", "CURRENT"])
+def test_restore_names_the_damaged_file_in_the_backup(
+    command: Command, folder: Path, tmp_path: Path, pattern: str
+) -> None:
+    saved = tmp_path / "saved"
+    assert command("backup", folder, saved).status == 0
+    for file in saved.glob(pattern):
+        file.write_bytes(bytes(byte ^ 1 for byte in file.read_bytes()))
+    result = command("restore", saved, tmp_path / "back")
+    assert (result.status, f"file {saved}/" in result.errors) == (1, True)
+
+
+@pytest.mark.parametrize("name", ["backup", "copy", "export"])
+def test_a_command_that_only_reads_does_not_promise_to_create_its_database(command: Command, name: str) -> None:
+    assert "created" not in command(name, "--help").output
+
+
 def test_restore_gives_what_backup_has_saved(command: Command, folder: Path, tmp_path: Path) -> None:
     saved, back = tmp_path / "saved", tmp_path / "back"
     assert command("backup", folder, saved).status == 0

@@ -35,6 +35,7 @@ from phantomdb.core.options import Options
 from phantomdb.core.storage.consumers import decode, moved
 from phantomdb.core.storage.history import database_of, history_of, save
 from phantomdb.core.storage.limits import FORMAT_OF_LARGE_VALUES, KV_PREFIX
+from phantomdb.core.storage.read_only import naming_originals
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.storage.verification import verify_store
@@ -67,7 +68,8 @@ class Restoring:
         with self._mutex:
             # The node goes on when the command is stopped. The same command, run again meanwhile, waits for the end.
             if path not in self._finished[finished_before:]:
-                with Database(path, Options(read_only=True, block_cache_bytes=8 << 20)) as backup:
+                options = Options(read_only=True, block_cache_bytes=8 << 20)
+                with naming_originals(path), Database(path, options) as backup:
                     self._load(database, backup, prepare)
                 self._finished.append(path)
 
