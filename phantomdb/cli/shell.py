@@ -30,7 +30,10 @@ if TYPE_CHECKING:
     from phantomdb.cli.terminal import Terminal
 
 INCLUDES_MAX = 50  # depth of nested \i
-_DUMP_EDGE = re.compile(r"-- PostgreSQL database (?:cluster )?dump( complete)?\s*")  # the lines around a dump
+# The lines around the output of pg_dump and pg_dumpall. Scripts that people write keep the title, but not the version.
+_DUMP_EDGE = re.compile(
+    r"-- (?:Dumped by pg_dump version .*|PostgreSQL database (?:cluster dump|(?:cluster )?dump( complete)))\s*"
+)
 
 
 class Shell(ShellState):

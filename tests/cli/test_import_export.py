@@ -366,6 +366,8 @@ DUMP = """--
 
 \\restrict abc
 
+-- Dumped by pg_dump version 15.14
+
 SET default_table_access_method = heap;
 SELECT pg_catalog.set_config('search_path', '', false);
 CREATE SCHEMA stock;
@@ -429,7 +431,7 @@ def test_a_script_loses_a_rule_or_an_owner_only_if_told_to(command: Command, tmp
 
 
 PAYMENTS = "CREATE TABLE pay (amount numeric);\nCOPY pay FROM stdin;\n"
-HEADER = "--\r\n-- PostgreSQL database dump\r\n--\r\n"
+HEADER = "--\r\n-- PostgreSQL database dump\r\n--\r\n\r\n-- Dumped by pg_dump version 15.4\r\n"
 
 
 @pytest.mark.parametrize(
