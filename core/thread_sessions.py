@@ -19,7 +19,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.support.blocks import KEYS_IN_SESSION, enclosing
+from phantomdb.core.support.blocks import KEYS_IN_SESSION, Block, enclosing
 
 if TYPE_CHECKING:
     from phantomdb.core.instance import Instance
@@ -67,13 +67,14 @@ class ThreadSession:
     """The session of one thread, opened at its first use. It is closed when the thread has ended and no transaction
     has borrowed it, which releases its locks without a wait for the garbage collector."""
 
-    __slots__ = ("_session", "block_count", "is_lent", "mark", "sessions", "spare", "sql")
+    __slots__ = ("_session", "block_count", "is_lent", "mark", "sessions", "spare", "sql", "undone_blocks")
 
     def __init__(self, sessions: Sessions) -> None:
         self.sessions, self.mark = sessions, object()  # for KEYS_IN_SESSION, which must not keep this object alive
         self._session: Session | None = None
         self.is_lent = False
         self.block_count = 0  # of the open blocks that it has entered, in any context
+        self.undone_blocks: weakref.WeakSet[Block] = weakref.WeakSet()  # that tasks have outlived
         self.spare: ThreadSession | None = None
         self.sql: Callable[..., Result] | None = None  # cached while every call of the thread runs in the session
 
@@ -108,7 +109,7 @@ class ThreadSession:
         """Returns what runs a text in current()."""
         session = self.current()
         execute: Callable[..., Result] = session.frontend("sql").execute_stored
-        if session is self._session and not self.block_count:
+        if session is self._session and not self.block_count and not self.undone_blocks:
             self.sql = execute
         return execute
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
+from sys import _getframe
 from threading import get_ident
 from typing import TYPE_CHECKING, Self
 from weakref import ref
@@ -19,7 +20,9 @@ from phantomdb.core.methods import TransactionMethods
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 from phantomdb.core.support.blocks import KEYS_IN_SESSION, Block
+from phantomdb.core.support.generators import generator_of_block
 from phantomdb.core.support.hints import hide
+from phantomdb.core.support.savepoints import SavepointGuard
 from phantomdb.core.thread_sessions import ThreadSession, bequest_of
 
 if TYPE_CHECKING:
@@ -45,6 +48,7 @@ class Transaction(KeyTransaction, TransactionMethods):
     _block: Block | None = None
     _host: ThreadSession | None = None  # the thread that has entered its block
     _is_borrower = False  # it has that thread's session
+    _guards: list[SavepointGuard] | None = None  # of its open savepoints
 
     def __init__(
         self,
@@ -127,23 +131,31 @@ class Transaction(KeyTransaction, TransactionMethods):
             if self._block is None:  # else it is for what begins in the rest of the block
                 self._inherited = None
 
-    def _end_block(self) -> None:
-        if self._block is not None and self._host is not None:
-            self._block.end()
-            self._host.block_count -= 1
+    def _end_block(self, *, is_undone: bool = False, error: BaseException | None = None) -> None:
+        block, host = self._block, self._host
         self._block = self._host = self._inherited = None
+        if block is not None and host is not None:
+            host.block_count -= 1
+            if is_undone:
+                host.undone_blocks.add(block)
+                block.end_undone(error)
+            else:
+                block.end()
 
     def __enter__(self) -> Self:
         self.core.check_open()
         if self._thread is not None and self._block is None:
             thread = self._host = self._thread()
-            self._is_borrower = thread is self._origin and self._session is None and thread.lend()
+            generator, is_managed = generator_of_block(_getframe().f_back)  # whose caller keeps the session
+            self._is_borrower = thread is self._origin and self._session is None and not generator and thread.lend()
             if self._is_borrower and thread.mark in KEYS_IN_SESSION:  # perhaps only since the transaction has begun
                 self._guard_keys()
-            self._block, thread.sql, thread.block_count = Block(thread, self), None, thread.block_count + 1
+            block = self._block = Block(thread, self)
+            block.generator, block.has_guests = generator, is_managed
+            thread.sql, thread.block_count = None, thread.block_count + 1
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None = None, *_: object) -> None:
         try:
             if kind is None and (self.core.is_open or self._thread is not None):
                 self.commit()  # which raises if another has ended the transaction, as pg_terminate_backend() does
@@ -151,27 +163,31 @@ class Transaction(KeyTransaction, TransactionMethods):
                 self.rollback()
         finally:
             if self._block is not None:
-                self._end_block()
+                self._end_block(is_undone=True, error=error)
 
     @contextmanager
     def savepoint(self) -> Iterator[None]:
         """If the block raises, what it did is undone, definitions and settings too, and the transaction continues."""
-        mark, savepoint = self.core.mark(), None if self._session is None else self._session.mark()
-        self._has_early_savepoint |= savepoint is None
-        try:
-            yield
-        except BaseException:
-            if self.core.is_open:
-                savepoint = savepoint or self._at_join
-                if self._session is None or savepoint is None:
-                    self.core.rollback_to(mark)
-                else:
-                    self._session.return_to(savepoint, mark)
-            raise
+        guards = self._guards = self._guards or []
+        with SavepointGuard(guards):
+            mark, savepoint = self.core.mark(), None if self._session is None else self._session.mark()
+            self._has_early_savepoint |= savepoint is None
+            try:
+                yield
+            except BaseException:
+                if self.core.is_open:
+                    savepoint = savepoint or self._at_join
+                    if self._session is None or savepoint is None:
+                        self.core.rollback_to(mark)
+                    else:
+                        self._session.return_to(savepoint, mark)
+                raise
 
     def _open_session(self) -> Session:
         """Returns the session of its frontends, which is chosen late: keys and values need none."""
         self.core.check_open()
+        if self._guards:
+            self._guards[-1].require_inside()
         if self._session is None:
             if (origin := self._origin) is None:
                 raise TransactionClosed

@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from sys import _getframe
 from types import TracebackType
 from typing import TYPE_CHECKING, Self, TypeVar, Unpack, cast, overload
 
@@ -36,6 +37,8 @@ from phantomdb.client.upkeep import EmbeddedOnly, value_of
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, finished
+from phantomdb.core.support.generators import generator_of_block
+from phantomdb.core.support.savepoints import SavepointGuard
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
 
@@ -127,18 +130,21 @@ class RemoteTransaction(api.TransactionMethods, _Collections):
     @contextmanager
     def savepoint(self) -> Iterator[None]:
         """A block whose writes are undone when it raises; the transaction goes on."""
-        mark = BLOCKING.finish(self._source.mark())
-        try:
-            yield
-        except BaseException as error:
-            BLOCKING.finish(self._source.rollback_to(mark, error))
-            raise
+        with SavepointGuard(self._source.guards):
+            mark = BLOCKING.finish(self._source.mark())
+            try:
+                yield
+            except BaseException as error:
+                BLOCKING.finish(self._source.rollback_to(mark, error))
+                raise
 
     def __enter__(self) -> Self:
-        if self._at_begin is not None and self._source.block is None and self._at_begin == self._progress():
+        generator, is_managed = generator_of_block(_getframe().f_back)
+        may_restart = generator is None and self._at_begin is not None and self._source.block is None
+        if may_restart and self._at_begin == self._progress():
             self.rollback()  # unused so far, and a block may borrow the session that holds temporary tables or locks
-            return self._begin(has_block=True)
-        self._threads.enter(self._source)
+            self._begin(has_block=True)
+        self._threads.enter(self._source, generator, is_managed)
         self._source.awaits_exit = True
         return self
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import threading
 from functools import partial
+from types import FrameType
 from typing import Any
 
 from phantomdb.client.connection import CALLING, IDLE, Connection
@@ -99,11 +100,11 @@ class Threads(Source):
                 return Transaction(own, release, is_borrowed=True, settings=thread.settings)
         return Transaction(BLOCKING.finish(pool.take(settings)), pool.give_back)
 
-    def enter(self, transaction: Transaction) -> None:
-        """Begins the block of a transaction in this thread."""
+    def enter(self, transaction: Transaction, generator: FrameType | None = None, is_managed: bool = False) -> None:
+        """Begins the block of a transaction in this thread. The caller of a `generator` keeps its session."""
         thread = self.thread()
-        transaction.enter(thread)
-        if thread.lease is not None and thread.lease.connection is transaction.connection:
+        transaction.enter(thread, generator, is_managed)
+        if thread.lease is not None and thread.lease.connection is transaction.connection and generator is None:
             thread.lease.has_block = True
 
     def connection(self) -> Connection:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from contextlib import suppress
+from types import FrameType
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.client.connection import Connection
@@ -15,11 +16,12 @@ from phantomdb.core.errors import PhantomError, TransactionClosed
 from phantomdb.core.frontends.responses import unread_error
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.support.blocks import Block
+from phantomdb.core.support.savepoints import SavepointGuard
 from phantomdb.protocol.answers import Done, Rows
 from phantomdb.protocol.errors import TransactionLost
 
 if TYPE_CHECKING:
-    from phantomdb.protocol.drivers import Arguments, Keywords, Steps
+    from phantomdb.protocol.drivers import Arguments, Keywords
 
 
 class Transaction(Source):
@@ -36,6 +38,7 @@ class Transaction(Source):
     ) -> None:
         self.is_borrowed, self._settings = is_borrowed, settings
         self.block: Block | None = None  # once it has been entered
+        self.guards: list[SavepointGuard] = []  # of the open savepoints of the blocking API
         self.awaits_exit = True  # its block lasts until end(), so that no call after a rollback commits by itself
         self.connection: Connection | None = connection  # None once its end has begun
         self._driver, self._release = connection.driver, release
@@ -54,10 +57,12 @@ class Transaction(Source):
             raise TransactionClosed
         return self.connection
 
-    def enter(self, owner: object) -> None:
-        """From now on the calls of the database in the caller's context belong to this transaction."""
+    def enter(self, owner: object, generator: FrameType | None = None, is_managed: bool = False) -> None:
+        """From now on the calls of the database in the caller's context belong to this transaction. The last arguments
+        are from generator_of_block()."""
         self.own()
-        self.block = self.block or Block(owner, self)
+        block = self.block = self.block or Block(owner, self)
+        block.generator, block.has_guests = generator, is_managed
 
     @property
     def current(self) -> Connection | None:
@@ -67,14 +72,10 @@ class Transaction(Source):
         return {} if self.connection is None else self.connection.session.settings
 
     def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
-        if self._driver.gives_coroutines:
-            return self._awaited(operation, arguments, named)
         connection = self.connection or self.own()
+        if self.guards:
+            self.guards[-1].require_inside()
         return self._driver.run(connection.turn, operation, connection, arguments, named)
-
-    async def _awaited(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
-        connection = self.own()  # not earlier: a coroutine may start after the end
-        return await self._driver.run(connection.turn, operation, connection, arguments, named)
 
     async def begin(
         self,
@@ -136,10 +137,14 @@ class Transaction(Source):
         else:
             await self._end(connection, connection.call_briefly, "rollback")
 
-    def end(self, error: BaseException | None) -> Steps[object]:
+    async def end(self, error: BaseException | None) -> None:
         """At the end of a `with` block."""
-        self._end_block()
-        return self.commit() if error is None and self.connection is not None else self.rollback(error)
+        try:
+            await (self.commit() if error is None and self.connection is not None else self.rollback(error))
+        finally:
+            if self.block is not None and self.commit_timestamp is None:
+                block, self.block = self.block, None
+                block.end_undone(error)
 
     async def _end(self, connection: Connection, call: Operation, name: str) -> Any:
         self._leave(connection)

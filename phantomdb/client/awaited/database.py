@@ -11,15 +11,17 @@ When a task is cancelled, the server stops its running call, and rolls back its 
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable, Mapping
-from contextlib import asynccontextmanager
-from types import TracebackType
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator, Iterable, Mapping
+from contextlib import AbstractAsyncContextManager
+from sys import _getframe
+from types import FrameType, TracebackType
 from typing import TYPE_CHECKING, NoReturn, Self, TypeVar, Unpack, overload
 
 from phantomdb.client import api, statements
 from phantomdb.client.awaited.driver import ASYNCIO
 from phantomdb.client.awaited.streams import AsyncSubscription
 from phantomdb.client.awaited.tasks import Tasks
+from phantomdb.client.awaited.transactions import AwaitedTransaction
 from phantomdb.client.connection import Connection
 from phantomdb.client.key_values import KeyReader, KeyValue, RemoteSnapshot, Snapshot
 from phantomdb.client.pool import Pool
@@ -34,6 +36,7 @@ from phantomdb.core.query.result import Row
 from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.timestamps import AsOf
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation
+from phantomdb.core.support.generators import generator_of_block
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
 
@@ -105,6 +108,8 @@ class _QueryMethods(api.QueryMethods, Awaited):
 class AsyncTransaction(api.TransactionMethods, _QueryMethods):
     """Made by AsyncDatabase.transaction(): async with db.transaction() as txn"""
 
+    _source: AwaitedTransaction
+
     def __init__(self, pool: Pool, tasks: Tasks, isolation: Isolation) -> None:
         self._pool, self._tasks, self.isolation = pool, tasks, isolation
 
@@ -116,12 +121,19 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
             super().__getattr__(name)
 
     async def _begin(
-        self, settings: dict[str, str], turn: int | None = None, holds: bool = False, *, is_repeated: bool = False
+        self,
+        settings: dict[str, str],
+        turn: int | None = None,
+        holds: bool = False,
+        *,
+        is_repeated: bool = False,
+        generator: FrameType | None = None,
+        is_managed: bool = False,
     ) -> Self:
         sessions = self._tasks.sessions()
-        self._source = await sessions.transaction(settings)
+        self._source = await sessions.transaction(settings, may_borrow=generator is None)  # its caller goes on
         await self._source.begin(self.isolation, turn, holds, sessions.owner().connection, is_repeated=is_repeated)
-        self._source.enter(sessions)
+        self._source.enter(sessions, generator, is_managed)
         return self
 
     @property
@@ -136,20 +148,17 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
         """Ends the transaction without effect."""
         await self._source.rollback()
 
-    @asynccontextmanager
-    async def savepoint(self) -> AsyncIterator[None]:
-        """A block whose writes are undone when it raises; the transaction goes on."""
-        mark = await self._source.mark()
-        try:
-            yield
-        except BaseException as error:
-            await self._source.rollback_to(mark, error)
-            raise
+    def savepoint(self) -> AbstractAsyncContextManager[None]:
+        """A block whose writes are undone when it raises; the transaction goes on. The calls and savepoints of tasks
+        outside of it wait for its end."""
+        return self._source.savepoint()
 
     async def __aenter__(self) -> Self:
         if "_source" in vars(self) and self.is_open:
             return self
-        return await self._begin(await settings_now(self._tasks.current, self._tasks.inherited()))
+        generator, is_managed = generator_of_block(_getframe().f_back)
+        settings = await settings_now(self._tasks.current, self._tasks.inherited())
+        return await self._begin(settings, generator=generator, is_managed=is_managed)
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None

@@ -30,13 +30,13 @@ from weakref import WeakKeyDictionary
 
 from phantomdb.client.awaited.driver import ASYNCIO, wake
 from phantomdb.client.awaited.inheritance import SettingsSnapshot, settings_of_parent
+from phantomdb.client.awaited.transactions import AwaitedTransaction
 from phantomdb.client.connection import CALLING, Connection
 from phantomdb.client.dialing import is_out_of_files
 from phantomdb.client.pool import Pool
 from phantomdb.client.settings import CallerSettings
 from phantomdb.client.sources import Operation, Source
 from phantomdb.client.states import NONE
-from phantomdb.client.transactions import Transaction
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.blocks import enclosing
 from phantomdb.protocol.answers import Done
@@ -177,6 +177,10 @@ class _Sessions:
             self._working.discard(connection)
             self._leave()
 
+    def call_alone(self, operation: Operation, arguments: Arguments, named: Keywords) -> Steps[object]:
+        """For a call that was made in a block, and has missed its commit."""
+        return self.call(self.owner(), operation, arguments, named)
+
     def _rest(self, owner: _Owner, connection: Connection) -> None:
         if owner.has_ended:
             self._give_back(owner, connection)
@@ -199,10 +203,10 @@ class _Sessions:
                 self._give_back(owner, owner.connection)
             owner.adopt(connection)
 
-    async def transaction(self, settings: dict[str, str]) -> Transaction:
+    async def transaction(self, settings: dict[str, str], *, may_borrow: bool) -> AwaitedTransaction:
         """Yet to begin: on the task's connection if that is free and has these settings, or else on another."""
         owner = self.owner()
-        may_borrow = enclosing(self) is None and settings == owner.inherited()
+        may_borrow = enclosing(self) is None and may_borrow and settings == owner.inherited()
         connection = owner.connection
         is_free = connection is not None and connection.is_open and connection.session.transaction is NONE
         if connection is not None and is_free and may_borrow and not owner.calls:
@@ -218,7 +222,7 @@ class _Sessions:
         owner.transactions += 1
         self._working.add(connection)
         release = partial(self._release, owner)
-        return Transaction(connection, release, is_borrowed=is_own, settings=owner.settings if is_own else None)
+        return AwaitedTransaction(connection, release, is_borrowed=is_own, settings=owner.settings if is_own else None)
 
     def _release(self, owner: _Owner, connection: Connection) -> None:
         owner.transactions -= 1
@@ -367,7 +371,7 @@ class Tasks(Source):
             sessions = self.sessions()
         except RuntimeError:  # no loop runs
             return None
-        transaction: Transaction | None = enclosing(sessions)
+        transaction: AwaitedTransaction | None = enclosing(sessions)
         if transaction is not None:
             return transaction.connection
         owner = sessions.owner()
@@ -379,7 +383,7 @@ class Tasks(Source):
         except RuntimeError:  # asyncio.run(db.sql(...))
             return _later(partial(self.apply, operation, arguments, named))
         if (transaction := enclosing(sessions)) is not None:
-            return transaction.apply(operation, arguments, named)
+            return transaction.apply(operation, arguments, named, sessions.call_alone)
         return sessions.call(sessions.owner(), operation, arguments, named)
 
 
