@@ -38,8 +38,8 @@ OPENING = {
         background consumers file_names limits locks manifest picker reserve snapshots store store_files stored_options
         term timestamps transactions tree writability""",
     "core.storage.locks": "holder modes table",
-    "core.support": """blocks clock declarations hints machine resource shortcuts standard_files stopping structs
-        system thread_locals""",
+    "core.support": """blocks clock declarations generators hints machine resource savepoints shortcuts standard_files
+        stopping structs system thread_locals""",
 }
 STATEMENT = {
     "": "frontends",

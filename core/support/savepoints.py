@@ -9,7 +9,6 @@ from __future__ import annotations
 import sys
 from contextvars import ContextVar
 
-from phantomdb.core.errors.statements import InvalidTransactionState
 from phantomdb.core.support.generators import generator_of_block, has_yielded
 
 _AROUND: ContextVar[tuple[SavepointGuard, ...]] = ContextVar("savepoints", default=())  # only in an event loop
@@ -41,6 +40,8 @@ class SavepointGuard:
         """Another thread passes: the block may have handed the transaction to it."""
         is_other_task = self._loop is not None and self not in _AROUND.get() and self._loop is _running_loop()
         if is_other_task or (self._generator is not None and has_yielded(self._generator)):
+            from phantomdb.core.errors.statements import InvalidTransactionState  # not needed to open
+
             raise InvalidTransactionState(
                 "a savepoint of another task or generator is open, and its rollback would undo this call: "
                 "end that block before it awaits or yields"
