@@ -109,6 +109,7 @@ class Operation(StrEnum):
     DOCUMENT = auto()  # of a collection, with its _id
     PARSE_DATE = auto()  # by a template
     LEXIZE = auto()  # a word, by a dictionary
+    TEXT_MATCH = auto()  # `@@` of text search
     TEXT_RANK = auto()  # ts_rank() and ts_rank_cd()
     SCORE = auto()  # `<@>`, whose value depends on an index
     CHECK_ROW_ADDRESS = auto()  # refuses a ctid of PostgreSQL's

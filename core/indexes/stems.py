@@ -132,7 +132,9 @@ def require_searchable(tables: Iterable[Table], tree: object) -> None:
             for scanned in scan.columns
             if scan.table != table.id or scanned.source not in stale
         }
-        matches = [part for part in walk(tree) if isinstance(part, plan.Call) and part.name in ("@@", "@@@")]
+        matches = [
+            part for part in walk(tree) if isinstance(part, plan.Call) and part.operation is Operation.TEXT_MATCH
+        ]
         operands = [part for match in matches for part in walk(match) if isinstance(part, plan.Column)]
         if any(_has_lexemes(column.type) and column.id not in sound for column in operands):
             require_todays_stems(table, stale)

@@ -92,7 +92,7 @@ def in_helper(function: Callable[[], T], stop: Callable[[], None]) -> T:
         except BaseException as error:  # noqa: BLE001 - the helper must be free before it goes on
             raised = raised or error
     _idle.append(helper)
-    failure = raised or task.error
+    failure, task.error = raised or task.error, None  # the error's traceback leads back to the task
     if failure is not None:
         try:
             raise failure

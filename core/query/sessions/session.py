@@ -193,6 +193,7 @@ class Session(SessionState):
         def id_of(table: int | str) -> int:
             return table if isinstance(table, int) else self.engine.table_ids([table], self.name, self.search_path)[0]
 
+        self.engine.store.check_usable()  # a forked child would wait for its parent's locks
         ids = None if tables is None else list(map(id_of, tables))
         if self.identity.role is Role.ADMIN:
             from phantomdb.core.query.live import hub as live

@@ -90,6 +90,7 @@ for _right, _query in ((TSQUERY, lambda query: query), (TEXT, lambda text: _plai
         None,
         "whether a text matches a query, by the default configuration",
         volatility=Volatility.STABLE,
+        operation=Operation.TEXT_MATCH,
         is_long=True,
     )
 scalar(

@@ -40,18 +40,20 @@ def _weighted(rank: Rank, given: Sequence[float | None], vector: bytes, query: b
 
 
 for _name in ("@@", "@@@"):
-    _define(
-        _name, (TSVECTOR, TSQUERY), BOOL, matches, "whether a vector matches a query", commutator=_name, is_long=True
-    )
-    _define(
-        _name,
-        (TSQUERY, TSVECTOR),
-        BOOL,
-        lambda query, vector: matches(vector, query),
-        "whether a vector matches a query",
-        commutator=_name,
-        is_long=True,
-    )
+    for _operands, _matches in (
+        ((TSVECTOR, TSQUERY), matches),
+        ((TSQUERY, TSVECTOR), lambda query, vector: matches(vector, query)),
+    ):
+        _define(
+            _name,
+            _operands,
+            BOOL,
+            _matches,
+            "whether a vector matches a query",
+            operation=Operation.TEXT_MATCH,
+            commutator=_name,
+            is_long=True,
+        )
 for _name, _summary in (
     ("ts_rank", "how well a vector matches a query, by the frequency of its lexemes"),
     ("ts_rank_cd", "how well a vector matches a query, by the density of its covers"),

@@ -62,7 +62,7 @@ _TYPES: dict[int, str] = {}
 def theirs(connection: psycopg.Connection[Any], sql: str) -> Answer | Refusal:
     try:
         cursor = connection.execute(sql.encode())
-        rows = cursor.fetchall() if cursor.description else []
+        rows = cursor.fetchall() if cursor.description is not None else []
     except psycopg.Error as error:
         return Refusal(error.sqlstate or "", str(error).split("\n")[0])
     described = cursor.description or []
