@@ -9,6 +9,8 @@ import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from decimal import Decimal
+from functools import reduce
+from operator import getitem
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -136,6 +138,12 @@ def test_every_way_out_gives_the_same_value(site: SimpleNamespace, name: str, tm
         assert name == "bytea" or not any(isinstance(document["v"], bytes) for document in documents)
         changed = strict(pushed.next(WAIT_S).json)["data"]["_changes"]["changes"]
         read = strict(db.graphql(f"{{ {table}(orderBy: {{id: ASC}}) {{ id v many }} }}").json)
+        for error in read.get("errors", ()):  # a Float has no NaN or infinity, which the JSON of a change spells out
+            assert error["extensions"]["code"] == "not_finite"
+            _, row, *inner, last = error["path"]
+            spelled = reduce(getitem, [*inner, last], changed[row]["new"])
+            assert spelled in ("NaN", "Infinity", "-Infinity")
+            reduce(getitem, inner, read["data"][table][row])[last] = spelled
         assert [change["new"] for change in changed] == read["data"][table]
 
     first = f"{query} LIMIT 2"  # Arrow has no NaN for numerics

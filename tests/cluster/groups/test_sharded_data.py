@@ -108,7 +108,7 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
         db.sql("INSERT INTO visit (name) SELECT 'n' || n FROM generate_series(1, 300) n")
         db.sql("UPDATE visit SET body = repeat(name, 5000) WHERE id <= 9")
         db.kv.put(b"key", b"value")
-        db.sql("SELECT pg_create_consumer('mailer')")
+        db.sql("SELECT pg_create_consumer('mailer'), pg_create_consumer('early')")
         db.sql("CREATE TABLE late (id int PRIMARY KEY) PARTITION BY HASH (id); INSERT INTO late VALUES (3), (1), (2)")
         db.sql("SELECT pg_create_consumer('later')")
         db.sql("INSERT INTO late VALUES (6), (5), (4); DELETE FROM late WHERE id = 5")
@@ -124,7 +124,7 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
         db.verify()
         transferred, late = backlog(db, "mailer", "account"), backlog(db, "later", "late")
         assert transferred and late == [[(None, (6,)), (None, (5,)), (None, (4,)), ((5,), None)]]
-        assert backlog(db, "mailer", "late") == [[(None, (3,)), (None, (1,)), (None, (2,))], *late]
+        assert backlog(db, "early", "late") == [[(None, (3,)), (None, (1,)), (None, (2,))], *late]
     with closing(Cluster(tmp_path / "new")) as new:
         spread(new.begin(3).any)
         for name in "123":

@@ -54,7 +54,8 @@ class Twins:
         groups.read = counted
 
     def clear(self) -> None:
-        self.sharded.kv.put(b"k", b"v")  # at a new snapshot, nothing that was fetched before is used
+        with self.sharded.session() as admin:  # the thread may have another role
+            admin.kv.put(b"k", b"v")  # at a new snapshot, nothing that was fetched before is used
         self.asked.clear()
         self.answered_bytes = self.declined = 0
 
