@@ -104,9 +104,7 @@ def test_a_column_of_each_type_is_asked_with_the_values_that_it_gave(db: phantom
             found = by_documents(db, "typed", name, documents[rank])
             if any(isinstance(value, list | dict) for value in documents):  # a filter also tests their elements
                 assert (rank in found) == (rank in expected), asked
-            elif isinstance(documents[rank], str | bytes):  # also of the types that MongoDB lacks
-                assert found == expected, asked
-            elif name in ("eq", "ne"):
+            elif isinstance(documents[rank], str | bytes) or name in ("eq", "ne"):  # also the types that MongoDB lacks
                 assert found == expected, asked
             elif texts[rank] != "NaN":  # which has no order in MongoDB
                 assert found == {other for other in expected if texts[other] != "NaN"}, asked

@@ -70,6 +70,7 @@ INSERT INTO sale VALUES ('fi', 'small', 1000), ('fi', 'small', 1000), ('es', 'sm
 INSERT INTO reading (id, day) VALUES (50, '2021-06-06')
 TABLE rest""",
     "attaching": """
+SELECT set_config('check_function_bodies', 'off', false), set_config('row_security', 'off', false) -- as a dump
 CREATE TABLE loose (label text, degrees numeric(4, 1), day date NOT NULL, city int, id int NOT NULL,
     CONSTRAINT reading_degrees_check CHECK (degrees < 100), UNIQUE (label))
 INSERT INTO loose VALUES ('l', 1, '2021-02-02', 1, 60), ('m', 1, '2023-02-02', 1, 61)
