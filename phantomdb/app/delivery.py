@@ -176,7 +176,10 @@ class _Delivery:
             since = max(since, self._store.feed_start()[1])  # after a quiet time, the last commit soon is too old
         if session.sql("SELECT to_regclass('on_change.failure')").scalar() is None:
             session.sql(FAILURES)
-        create = partial(positions.create, session, name=self._handler.name, tables=self._handler.tables)
+        name, tables = self._handler.name, self._handler.tables
+        create = partial(
+            positions.create, session, name=name, tables=tables, subscribed=positions.subscribed_names(tables)
+        )
         try:
             session.run_statement(partial(create, since=since or None))
         except FeedLost:
