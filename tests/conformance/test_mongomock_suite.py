@@ -68,8 +68,7 @@ OTHERWISE = {
         aggregate_facet cursor_alive fail_at_uuid_encoding* ordered_insert_find
         projection_slice_list_select_subfield* projection_slice_list_wrong_num_slice*
         projection_slice_list_wrong_slice_type* projection_slice_list_wrong_slice_value_type* set_union
-        ttl_expiry_with_mock ttl_index_is_removed_when_index_is_dropped
-        ttl_index_removes_expired_documents_prior_to_removal""",
+        ttl_expiry_with_mock""",
     }.items()
 }
 
