@@ -13,8 +13,9 @@ from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
 
-from phantomdb.core.errors import InvalidArgument, StorageError
+from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, PhantomError, StorageError
 from phantomdb.core.options import Options
+from phantomdb.core.storage.store import LocalStore
 from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.server import keys, logs
 from phantomdb.server.admission.admission import Admission
@@ -165,6 +166,8 @@ def serve(
 
                 # The workers read one opening of the database, so they end with it.
                 supervisor = None if supervise is None else life.enter_context(closing(supervise()))
+                if join is None and not moves:
+                    require_own_place(database.store, options)
                 ending.is_serving = True
                 if options.warm_up:
                     start_duckdb(database)
@@ -203,6 +206,24 @@ def serve(
                     server.run([] if supervisor else [life.enter_context(listener.dup())])
                 except KeyboardInterrupt:
                     return
+
+
+def require_own_place(store: LocalStore, options: ServerOptions) -> None:
+    """Raises InvalidArgument if the folder of a single server's backups belongs to another history, which no retry
+    mends. In a cluster only the leader can tell, and a bucket may be slow to answer: there /ready says so."""
+    if options.backup_to is None or store.replica is not None:
+        return
+    from phantomdb.core.backups.archive import Archive
+    from phantomdb.core.backups.continuation import admit
+    from phantomdb.core.backups.places import Folder, place_at
+
+    if isinstance(place := place_at(options.backup_to), Folder):
+        try:
+            admit(store, Archive(place))
+        except FileAlreadyExists as error:
+            raise InvalidArgument(f"--backup-to: {error}") from None
+        except PhantomError:  # the schedule tries again, and reports it
+            return
 
 
 def require_usable(options: ServerOptions) -> None:

@@ -18,7 +18,7 @@ from phantomdb.core.storage import writability
 from phantomdb.server import application
 from phantomdb.server.backups import schedule
 from phantomdb.server.options import ServerOptions
-from phantomdb.server.run import require_usable
+from phantomdb.server.run import require_own_place, require_usable
 from tests.support.server.served import served, web_server
 from tests.support.waiting import until
 
@@ -82,6 +82,17 @@ def test_a_server_does_not_start_with_a_folder_that_takes_no_backups(tmp_path: P
     (tmp_path / "file").touch()
     with pytest.raises(InvalidArgument, match="--backup-to: cannot write"):
         require_usable(ServerOptions(backup_to=str(tmp_path / place)))
+
+
+def test_a_server_does_not_start_with_the_backups_of_another_database(tmp_path: Path) -> None:
+    options = ServerOptions(backup_to=str(tmp_path / "b"))
+    with phantomdb.open(tmp_path / "own") as own, phantomdb.open(tmp_path / "other") as other:
+        require_own_place(other.store, options)  # it is empty
+        with web_server(application(own, options)) as client:
+            until(lambda: client.get("/backups").json()["bases"])
+        require_own_place(own.store, options)
+        with pytest.raises(InvalidArgument, match="another database.*backups assign"):
+            require_own_place(other.store, options)
 
 
 def test_backups_that_fail_are_named_and_then_fail_readiness(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
