@@ -86,10 +86,13 @@ class _Lock:
 class _Request:
     """An owner in the queue of a lock. Guarded by the table's mutex."""
 
-    __slots__ = ("answered", "failure", "is_granted", "lock", "mode", "owner", "party", "passes")
+    __slots__ = ("answered", "earlier", "failure", "is_granted", "lock", "mode", "owner", "party", "passes")
 
-    def __init__(self, owner: Owner, lock: _Lock, mode: Mode) -> None:
+    def __init__(self, owner: Owner, lock: _Lock, mode: Mode, earlier: list[int]) -> None:
         self.owner, self.party, self.lock, self.mode = owner, owner.session or owner, lock, mode
+        # For a strong lock, the numbers of the open transactions. A later one either queues behind the request, or
+        # locks no tables and fails at its commit: waiting for a stream of those would starve the request.
+        self.earlier = earlier
         self.passes: tuple[Owner, ...] = ()  # the parties before it in the queue that it does not wait for
         self.is_granted = False
         self.failure: PhantomError | None = None
@@ -317,7 +320,7 @@ class LockTable(Watchable):
         lock = self._lock_of(target)
         is_strong = self._count_strong(target, mode, 1)
         if lock.holders or lock.queue or is_strong:
-            request = _Request(owner, lock, mode)
+            request = _Request(owner, lock, mode, list(self._entered) if is_strong else [])
             if self._is_blocked(request):
                 lock.queue.append(request)
                 self._waiting[request.party] = request
@@ -347,7 +350,7 @@ class LockTable(Watchable):
             if mode in conflicts and (party := owner.session or owner) is not request.party:
                 yield party
         if kind == "relation" and request.mode >= Mode.SHARE:
-            for owner in self._entered.copy().values():
+            for owner in filter(None, map(self._entered.get, request.earlier)):
                 is_in_the_way = key in owner.writes or (key in owner.reads and Mode.ACCESS_SHARE in conflicts)
                 if is_in_the_way and (party := owner.session or owner) is not request.party:
                     yield party
