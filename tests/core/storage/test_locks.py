@@ -366,6 +366,20 @@ def test_weak_locks_get_no_entry_and_still_stop_a_strong_one() -> None:
     assert is_empty(table)
 
 
+def test_a_strong_request_does_not_wait_for_writers_that_note_the_table_after_it() -> None:
+    table, early, late = LockTable(), Owner(1, number=1), Owner(2, number=2)
+    table.enter(early)
+    early.writes.add(7)
+    strong = threading.Thread(target=table.acquire, args=(Owner(3), ("relation", 7), Mode.SHARE, LONG_S), daemon=True)
+    strong.start()
+    until(lambda: table.waiter_count(("relation", 7)))
+    table.enter(late)
+    late.writes.add(7)
+    table.release_all(early)
+    assert not table.waiter_count(("relation", 7))
+    strong.join()
+
+
 def test_a_finalizer_may_run_while_its_thread_is_in_the_table() -> None:
     table, forgotten = LockTable(), Owner(1)
     take(table, forgotten, b"k", 0)
