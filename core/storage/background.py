@@ -179,11 +179,12 @@ class Background:
         except CompactionCancelled:
             return False
         except Exception as error:  # noqa: BLE001  whatever it is: writers must be told, and the thread must live
-            self._errors[kind] = error
+            self._errors[kind] = error.with_traceback(None)  # its frames would keep the inputs after their merge
             self._tell_writers()
             time.sleep(RETRY_S)
             return True
         self._succeeded(kind)
+        self.reserve.refill()
         return did
 
     def _with_reserve(self, work: Callable[[], bool]) -> bool:

@@ -108,6 +108,7 @@ class Reserve:
         self.room_bytes = UNLIMITED_BYTES  # what a compaction may write before it frees its inputs
         self.file_bytes = UNLIMITED_BYTES  # the size at which a new table should end
         self.held_bytes = 0  # by the file
+        self._is_short = False  # the disk is full, and the file smaller than it should be
         # The garbage collector may close a store in a thread that has it, and wait there for the store's threads.
         self._mutex = threading.RLock()
         self._stores: list[Store] = []
@@ -142,6 +143,15 @@ class Reserve:
         finally:
             self._mutex.release()
 
+    def refill(self) -> None:
+        """Takes space that has just been freed, if the file lacks some. A loan may end before it can be repaid, since
+        readers keep the tables that a compaction has replaced."""
+        for store in self._stores[:1] if self._is_short else ():
+            with contextlib.suppress(OSError):
+                if free_bytes(store.directory) >= GRAIN_BYTES:
+                    self._next_look_s = 0.0
+                    self.look()
+
     def _follow(self, stores: list[Store]) -> None:
         available = free_bytes(stores[0].directory) + self.held_bytes
         used = sum(map(_used_bytes, stores)) if available < AMPLE_BYTES else 0
@@ -154,8 +164,9 @@ class Reserve:
                 store.control.set_disk_full(self.is_full)
         wanted = min(size, max(used, SMALL_FILE_BYTES)) if available < AMPLE_BYTES else 0
         if self.is_full:
-            wanted = 0 if self._loans else min(max(wanted // 2, needed), size, available)
-        self._hold(wanted // GRAIN_BYTES * GRAIN_BYTES, stores[0])
+            wanted = 0 if self._loans else min(max(wanted // 2, needed), size)
+        self._hold(min(wanted, available) // GRAIN_BYTES * GRAIN_BYTES, stores[0])
+        self._is_short = self.is_full and self.held_bytes + GRAIN_BYTES <= wanted
         self.free_bytes, self.file_bytes = available - self.held_bytes, largest_file_bytes(used + available)
         self.room_bytes = (available if self.is_full else self.free_bytes) // 2
         if self.is_full != was_full:
@@ -170,8 +181,8 @@ class Reserve:
             self.look()
             yield
         finally:
-            self._next_look_s = 0.0
             self._loans.remove(threading.get_ident())
+            self._next_look_s = 0.0
             self.look()  # before another program takes the space
 
     def _hold(self, size: int, store: Store) -> None:

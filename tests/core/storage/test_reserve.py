@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import random
 import subprocess
@@ -17,7 +18,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import DiskFull
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
-from phantomdb.core.storage import background, picker
+from phantomdb.core.storage import background, picker, reserve
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.picker import Compaction
 from tests.support.needs import missing, need
@@ -53,13 +54,14 @@ def succeeds(write: Callable[[], object]) -> bool:
 def grows(db: phantomdb.Database, other: str, more_bytes: int) -> bool:
     """Another program writes as much of that as fits. False: it must wait, since the reserve is lent, and nothing could
     keep it from that space now."""
-    reserve = db.store.background.reserve
-    with reserve._mutex:
-        if reserve._loans:
+    own = db.store.background.reserve
+    with own._mutex:
+        if own._loans:
             return False
-        reserve.look()  # a loan may just have ended
+        own._next_look_s = 0.0
+        own.look()
         with suppress(OSError), open(other, "ab", buffering=0) as file:
-            file.write(bytes(more_bytes))
+            file.write(bytes(min(more_bytes, own.free_bytes)))  # not what a compaction frees meanwhile
     return True
 
 
@@ -170,6 +172,47 @@ def test_compactions_in_their_smallest_steps_keep_every_version(monkeypatch: pyt
         assert dict(db.kv.scan()) == rows and all(dict(snapshot.scan()) == then for snapshot, then in kept)
         assert any(step.rest for step in steps) and db.verify()
         assert all(len(step.tables) <= 2 for step in steps if step.kind != "rewrite")
+
+
+def test_the_error_of_a_failed_attempt_keeps_no_replaced_table(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(background, "QUIET_S", math.inf)
+    disk = FaultyFileSystem(MemoryFileSystem())
+    with phantomdb.open("/db", file_system=disk, level0_compaction_count=9, compaction_threads=1) as db:
+        for _ in range(2):
+            db.kv.write({b"a": b"", b"z": b""})
+            db.flush()
+        work = db.store.background
+        merge = partial(work._attempt, "merge", work.compact_all)
+        disk.fail("sync", ".table")
+        merge()
+        assert work.error is not None
+        disk.heal()
+        merge()
+        assert work.error is None and sum(name.endswith(".table") for name in disk.list_dir("/db")) == 1
+
+
+def test_space_that_is_freed_after_a_loan_goes_to_the_reserve_at_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def free_inputs() -> bool:
+        disk["available"] = 2 << 20
+        return False
+
+    disk = {"available": 2 << 20}
+    monkeypatch.setattr(background, "FOLDER_CHECK_MS", 3_600_000)
+    monkeypatch.setattr(reserve, "LOOK_S", math.inf)
+    monkeypatch.setattr(reserve, "_reserves", {})
+    monkeypatch.setattr(
+        reserve, "free_bytes", lambda _: disk["available"] - sum(one.held_bytes for one in reserve._reserves.values())
+    )
+    with phantomdb.open(tmp_path) as db:
+        work = db.store.background
+        whole = work.reserve.held_bytes
+        with work.reserve.lent():
+            disk["available"] = 0
+        assert work.reserve.held_bytes == 0 < whole
+        work._attempt("merge", free_inputs)
+        assert work.reserve.held_bytes == whole
 
 
 def test_a_failed_compaction_leaves_no_table_of_its_earlier_parts() -> None:
