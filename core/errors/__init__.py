@@ -108,7 +108,7 @@ class WriteSetFull(LimitExceeded):
 
 class WritesStopped(PhantomError):
     code = "writes_stopped"
-    advice = "writing stopped because a sync failed and what reached the disk is unknown; close and open again"
+    advice = "writing stopped because a sync or a commit failed halfway; close and open again"
 
 
 class ReadOnlyDatabase(PhantomError):

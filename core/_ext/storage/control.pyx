@@ -23,7 +23,7 @@ from .memtable.memtable cimport Memtable, MemtableHandle, memtable_retain
 from .platform cimport (add_u32, add_u64, coarse_unix_ms, condition_broadcast, condition_wait_ms, full_fence, load_u32,
                         load_u64, monotonic_ns, mutex_lock, mutex_unlock, store_u32, store_u64, sub_u32)
 from .sharding cimport Sharding, next_stamp
-from .status cimport INVALID, NO_OFFSET, READ_ONLY, fail, raise_status
+from .status cimport FAILED, INVALID, NO_OFFSET, READ_ONLY, fail, raise_status
 from .sstable.table cimport Table, TableCacheHandle, TableHandle, table_retain
 from .value_log.values cimport value_log_newest, value_log_remove, value_log_roll, value_log_sync
 from .tree.view cimport Level, Partition, View, view_gather_tombstones, view_new, view_release
@@ -158,7 +158,8 @@ cdef class EngineControl:
 
     def immutable_memtables(self, uint32_t partition_index, uint64_t until=0):
         """Memtables that wait to be flushed, oldest first; with `until`, only those without later commits. Memtables
-        with entries that lack a majority are left out: such entries may be rolled back, and must not reach a table."""
+        with entries that lack a majority are left out: such entries may be rolled back, and must not reach a table.
+        Raises WritesStopped if one has only a part of a commit: a replay would take the table for the whole."""
         cdef Engine engine = self.engine
         cdef Partition *partition
         cdef uint64_t newest
@@ -169,6 +170,9 @@ cdef class EngineControl:
         partition = &engine.view.partitions[partition_index]
         for i in range(partition.memtable_count - 1, 0, -1):
             newest = partition.memtables[i].max_ts
+            if newest > engine.last_ts and load_u32(&engine.failed):
+                mutex_unlock(&engine.commit_mutex)
+                raise_status(fail(FAILED, NULL, NULL, <uint64_t> NO_OFFSET))
             if until and newest > until:
                 break
             if engine.quorum != NULL and newest > load_u64(&engine.visible_ts):

@@ -408,6 +408,7 @@ cdef class Engine:
         return status
 
     cdef int _append_locked(self, const char *payload, size_t size, uint64_t ts, uint64_t *end_lsn) noexcept nogil:
+        cdef uint64_t whole_ts = self.last_ts
         cdef int status = log_append(self.log, payload, size, ts, end_lsn)
         if status < 0:
             return status
@@ -415,11 +416,13 @@ cdef class Engine:
             self.log_segment = self.log.current.number
             self.wake(WORK_LOG)                             # the spare segment is in use: prepare another
         self.last_ts = ts
-        status = self._apply(payload, size, ts)
-        if status < 0:
-            # The log has a commit that the memtables lack; only reopening makes them agree again.
+        if self._apply(payload, size, ts) < 0:
+            # The memtables have a part of what the log has; only reopening makes them agree again. Above last_ts
+            # that part is never read, and never flushed.
+            self.last_ts = whole_ts
             store_u32(&self.failed, 1)
-            return status
+            return fail(COMMIT_UNKNOWN, "memory ran out when the commit was in the log, so it may take effect yet; "
+                        "writing has stopped: close the database and open it again", NULL, <uint64_t> NO_OFFSET)
         if self.durability != DURABILITY_COMMIT:
             store_u64(&self.visible_ts, ts)
             if load_u32(&self.watchers):

@@ -129,10 +129,11 @@ cdef int _reserve(Engine engine, const char *entries, size_t size) noexcept nogi
 # Adds a record that is in the log's current segment to the memtables.
 cdef int _apply(Engine engine, const NewRecord *record) noexcept nogil:
     cdef int status = _make_room(engine, record.payload, record.size)
-    if status < 0:
-        return status
-    engine.last_ts = record.commit_ts
-    return engine._apply(record.payload, record.size, record.commit_ts)
+    if status == 0:
+        status = engine._apply(record.payload, record.size, record.commit_ts)
+    if status == 0:                  # a part of an entry must not become visible
+        engine.last_ts = record.commit_ts
+    return status
 
 
 # Appends up to `most` entries with one write, and moves `entries` past those that the log has taken.
