@@ -18,6 +18,7 @@ from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.types.ranges.data_types import SpanType
 from phantomdb.core.values import DOUBLE, INTERVAL, NUMERIC, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, Kind, Type, array
 from phantomdb.core.values.casts import caster, to_text
+from phantomdb.core.values.records import read_record
 
 Cast = Callable[[object], object]
 _WIDEST = {
@@ -46,6 +47,8 @@ def may_change(source: Type, target: Type) -> bool:
     source, target = source.innermost, target.innermost
     if source == target:
         return False
+    if target.composite is not None:
+        return source.kind is Kind.TEXT and any(may_change(TEXT, field) for field in target.composite.types)
     if not target.is_primitive and target.name != "money":
         if isinstance(span := target.data_type, SpanType):
             return source.kind is Kind.TEXT and may_change(TEXT, span.element_type)
@@ -75,6 +78,8 @@ def exact_caster(source: Type, target: Type) -> Cast:
     if target.element is not None:
         split, convert = caster(source, _of_texts(target), False), exact_caster(TEXT, target.innermost)
         return lambda text: _of_elements(convert, split(text))
+    if target.composite is not None:
+        return partial(_of_fields, assign, [exact_caster(TEXT, field) for field in target.composite.types])
     if isinstance(span := target.data_type, SpanType):
         return partial(_of_bounds, assign, span, exact_caster(TEXT, span.element_type))
     if source.kind is Kind.FLOAT and target.kind is not Kind.FLOAT:
@@ -133,6 +138,13 @@ def _of_bounds(assign: Cast, span: SpanType, check: Cast, text: object) -> objec
     for written in () if kept is None else type(span).read(str(text)):
         check(written.lower)
         check(written.upper)
+    return kept
+
+
+def _of_fields(assign: Cast, checks: list[Cast], text: object) -> object:
+    kept = assign(text)
+    for check, field in () if kept is None else zip(checks, read_record(str(text)), strict=True):
+        check(field)
     return kept
 
 

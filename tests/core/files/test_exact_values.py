@@ -22,6 +22,7 @@ from phantomdb.frontends.sql.frontend import SqlSession
 
 pytestmark = pytest.mark.slow
 NOON = datetime.datetime(2024, 3, 5, 12, 0, 0, 500_000)
+COMPOSITES = "CREATE TYPE price AS (amount numeric(10, 2), since date); CREATE TYPE offer AS (price price, note text)"
 
 
 def workbook(*cells: object) -> bytes:
@@ -96,12 +97,16 @@ def test_the_vector_executor_reads_the_numerics_of_a_file_with_their_digits(load
         ("timestamp", "2024-01-01 10:00:00.123456789"),
         ("timestamptz", "2024-01-01T23:59:59.9999999Z"),
         ("time", "10:00:00.000000001"),
+        ("price", "(1.005,2024-01-01)"),
+        ("price", "(,2024-01-01 10:00)"),
+        ("price[]", '{"(1,)","(1.005,)"}'),
+        ("offer", '("(1.005,)",a)'),
     ],
     ids=str,
 )
 def test_a_value_that_its_column_would_change_is_refused(load: Any, type_: str, value: object) -> None:
     db, table = load.db, pa.table({"v": [None, value]})
-    db.sql(f"CREATE TABLE t (v {type_})")
+    db.sql(f"{COMPOSITES}; CREATE TABLE t (v {type_})")
     pyarrow.parquet.write_table(table, parquet := load.folder / "a.parquet")
     db.sql("COPY (SELECT * FROM read_file(?)) TO ? (FORMAT jsonl)", [str(parquet), lines := load.folder / "a.jsonl"])
     for way in (
@@ -135,6 +140,8 @@ def test_a_value_that_its_column_would_change_is_refused(load: Any, type_: str, 
         ("interval", "0.3333333333 hours", "00:20:00"),
         ("daterange", "[2024-01-01 00:00,infinity)", "[2024-01-01,infinity)"),
         ("daterange[]", '{empty,NULL,"(,2024-01-01]"}', '{empty,NULL,"(,2024-01-02)"}'),
+        ("price", "(1.500,)", "(1.50,)"),
+        ("offer", '("(1,2024-01-01 00:00)",a)', '("(1.00,2024-01-01)",a)'),
         ("real", "3.14159265358979", "3.1415927"),
         ("real", "1234567.891234", "1.2345679e+06"),
         ("real", "1.23456789e8", "1.2345679e+08"),
@@ -146,7 +153,7 @@ def test_a_value_that_its_column_would_change_is_refused(load: Any, type_: str, 
     ],
 )
 def test_a_value_that_its_column_holds_is_stored(load: Any, type_: str, value: object, text: str) -> None:
-    load.db.sql(f"CREATE TABLE t (v {type_})")
+    load.db.sql(f"{COMPOSITES}; CREATE TABLE t (v {type_})")
     load.db.load("t", pa.table({"v": [value]}))
     assert load.db.sql("SELECT v::text FROM t").scalar() == text
 
