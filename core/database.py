@@ -63,7 +63,7 @@ class KeyValue(Resource, KeySpace):
             return None
         from phantomdb.core.query.sessions import program_transactions
 
-        return program_transactions.SessionKeyValue(session)
+        return program_transactions.SessionKeyValue(session.for_call)
 
     def _require(self, least: Role) -> Session | None:
         """Checks a call that is part of no transaction. Returns the caller's session, if that has a say."""

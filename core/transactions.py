@@ -90,6 +90,8 @@ class Transaction(KeyTransaction, TransactionMethods):
         session, self._session, is_committed = self._session, None, False
         calls = () if session is None else session.transaction_state.after_commit
         try:
+            if self._guards and self.core.is_open:
+                self._guards[-1].require_inside()
             if session is not None:
                 self._require_all_read()
                 session.check_deferred()
@@ -170,6 +172,8 @@ class Transaction(KeyTransaction, TransactionMethods):
         """If the block raises, what it did is undone, definitions and settings too, and the transaction continues."""
         guards = self._guards = self._guards or []
         with SavepointGuard(guards):
+            if guards[-1].may_be_suspended:
+                self._guard_keys()
             mark, savepoint = self.core.mark(), None if self._session is None else self._session.mark()
             self._has_early_savepoint |= savepoint is None
             try:
@@ -259,7 +263,8 @@ def _guarded(name: str, least: Role) -> Callable[..., object]:
 
 
 class _GuardedKeyValue(TransactionKeyValue):
-    """What `txn.kv` becomes under a role or READ ONLY. Other transactions pay for no check."""
+    """What `txn.kv` becomes under a role, under READ ONLY, or beside a savepoint that may be suspended. Other
+    transactions pay for no check."""
 
     _transaction: ref[Transaction]
 

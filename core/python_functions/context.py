@@ -16,6 +16,7 @@ from phantomdb.core.python_functions.results import is_lazy, require_finished
 from phantomdb.core.query.result.objects import require_distinct
 from phantomdb.core.query.sessions.implicit import run_implicit
 from phantomdb.core.roles import CLAIMS
+from phantomdb.core.support.savepoints import SavepointGuard
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
@@ -32,6 +33,7 @@ class Context(QueryMethods):
 
     def __init__(self, session: Session) -> None:
         self.session, self._is_open, self._unread = session, True, []
+        self._guards: list[SavepointGuard] = []
 
     @property
     def role(self) -> str:
@@ -61,9 +63,10 @@ class Context(QueryMethods):
         """If the block raises, its changes and its after_commit() are undone, and the transaction goes on."""
         savepoint = self._open().mark()
         try:
-            yield
+            with SavepointGuard(self._guards):
+                yield
         except BaseException:
-            if self.session.transaction_state.current()[0].is_open:
+            if self._is_open and self.session.transaction_state.current()[0].is_open:
                 self.session.return_to(savepoint)
             raise
 
@@ -100,12 +103,14 @@ def call_with_context(session: Session, function: Callable[[Context], T], *, may
     """Calls a function with a context of the session's open transaction."""
     state, context = session.transaction_state, Context(session)
     was_read_only, state.is_read_only = state.is_read_only, state.is_read_only or not may_write
+    outer_guards, session.savepoint_guards = session.savepoint_guards, context._guards
     try:
         result = function(context)
+        session.for_call()  # no savepoint may be left halfway
         context._require_all_read()
         return result
     finally:
-        state.is_read_only, context._is_open = was_read_only, False
+        state.is_read_only, context._is_open, session.savepoint_guards = was_read_only, False, outer_guards
 
 
 def run_until_committed(session: Session, work: Callable[[], T], turn: Callable[..., object]) -> T:

@@ -36,6 +36,10 @@ class SavepointGuard:
         if self._loop is not None:
             _AROUND.set(tuple(guard for guard in _AROUND.get() if guard is not self))
 
+    @property
+    def may_be_suspended(self) -> bool:
+        return self._loop is not None or self._generator is not None
+
     def require_inside(self) -> None:
         """Another thread passes: the block may have handed the transaction to it."""
         is_other_task = self._loop is not None and self not in _AROUND.get() and self._loop is _running_loop()
@@ -43,8 +47,8 @@ class SavepointGuard:
             from phantomdb.core.errors.statements import InvalidTransactionState  # not needed to open
 
             raise InvalidTransactionState(
-                "a savepoint of another task or generator is open, and its rollback would undo this call: "
-                "end that block before it awaits or yields"
+                "a savepoint of another task or generator is open, so its rollback would undo this call, and a commit "
+                "would take half of its work: end that block before it awaits or yields"
             )
 
 

@@ -18,7 +18,7 @@ class DocumentFrontend:
     name = "document"
 
     def session(self, session: Session) -> DocumentDatabase:
-        return DocumentDatabase(lambda: session)
+        return DocumentDatabase(session.for_call)
 
     def for_threads(self, session: Callable[[], Session]) -> DocumentDatabase:
         """One database for all threads: each call asks for the session that it runs in."""

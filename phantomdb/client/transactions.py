@@ -118,10 +118,14 @@ class Transaction(Source):
 
     async def commit(self) -> int:
         connection = self.own()
-        if connection.unread:
-            error = unread_error(connection.unread)
+        try:
+            if self.guards:
+                self.guards[-1].require_inside()
+            if connection.unread:
+                raise unread_error(connection.unread)
+        except PhantomError:
             await self.rollback()
-            raise error
+            raise
         timestamp: int = await self._end(connection, connection.call, "commit")
         self._end_block()
         return timestamp

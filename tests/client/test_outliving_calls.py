@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import AsyncExitStack, aclosing, asynccontextmanager, contextmanager, nullcontext, suppress
+from functools import partial
 
 import pytest
 
@@ -235,33 +236,91 @@ async def test_a_write_after_a_break_is_not_in_the_savepoint_of_the_generator(db
         await add(txn, 2)
 
 
-def test_a_blocking_call_beside_the_savepoint_of_a_task_or_generator_is_refused(db):
-    def require_refusals(txn):
-        for call in (txn.savepoint().__enter__, lambda: db.sql(ADD, [1]), lambda: txn.sql(ADD, [1])):
+@pytest.fixture(params=["database", "session"])
+def owner(request, db):
+    with nullcontext(db) if request.param == "database" else db.session() as owner:
+        yield owner
+
+
+def steps(txn):
+    with txn.savepoint():
+        txn.sql(ADD, [2])
+        yield
+
+
+async def holder(txn):
+    with txn.savepoint():
+        txn.kv.put(b"inside", b"")
+        await asyncio.sleep(0)
+        txn.sql(ADD, [4])
+
+
+def test_a_blocking_call_beside_the_savepoint_of_a_task_or_generator_is_refused(owner):
+    def require_refusals():
+        for call in calls:
             with pytest.raises(errors.InvalidTransactionState, match="savepoint"):
                 call()
 
-    def steps(txn):
-        with txn.savepoint():
-            yield
-
-    async def holder(txn):
-        with txn.savepoint():
-            await asyncio.sleep(0)
-            db.sql(ADD, [2])
-
-    async def main(txn):
+    async def main():
         task = asyncio.create_task(holder(txn))
         await asyncio.sleep(0)
-        require_refusals(txn)
+        require_refusals()
         await task
 
-    with db.transaction() as txn:
-        asyncio.run(main(txn))
+    with owner.transaction() as txn:
+        calls = [lambda: txn.savepoint().__enter__()]
+        for where in (txn, owner):
+            calls += [
+                partial(where.sql, ADD, [1]),
+                partial(where["entry"].insert_one, {"id": 1}),
+                lambda keys=where.kv: keys.put(b"outside", b""),
+                lambda keys=where.kv: keys.delete_range(),
+            ]
+        asyncio.run(main())
         for _ in steps(txn):
-            require_refusals(txn)
-        db.sql(ADD, [3])
-    assert ids(db) == [2, 3]
+            require_refusals()
+        txn.sql(ADD, [3])
+    assert (ids(owner), list(owner.kv.scan())) == ([2, 3, 4], [(b"inside", b"")])
+
+
+def test_a_commit_takes_no_half_of_a_savepoint(owner):
+    with pytest.raises(errors.InvalidTransactionState, match="savepoint"), owner.transaction() as txn:
+        txn.sql(ADD, [1])
+        next(generator := steps(txn))
+    with owner.transaction() as txn:
+        txn.sql(ADD, [3])
+        generator.close()
+    assert ids(owner) == [3]
+
+
+def test_the_keys_of_a_transaction_end_with_it(owner):
+    with suppress(KeyError), owner.transaction() as txn:
+        keys = txn.kv
+        raise KeyError
+    with pytest.raises(errors.TransactionClosed):
+        keys.put(b"late", b"")
+
+
+@pytest.mark.parametrize("writes_beside", [False, True])
+def test_a_function_of_an_app_leaves_no_savepoint_halfway(writes_beside):
+    app, generators = phantomdb.App(), []
+
+    @app.mutation
+    def halfway(context: phantomdb.Context) -> bool:
+        generators.append(steps(context))
+        next(generators[0])
+        if writes_beside:
+            context.sql(ADD, [1])
+            generators[0].close()
+        return True
+
+    with phantomdb.open(":memory:", app=app) as db:
+        db.sql(TABLE)
+        assert "savepoint" in db.graphql("mutation { halfway }").errors[0]["message"]
+        with db.transaction():
+            db.sql(ADD, [3])
+            generators[0].close()
+        assert ids(db) == [3]
 
 
 # -------------------------------------------------------------------- generators

@@ -40,7 +40,7 @@ class ProgramSession(Session, SessionMethods):
     @property
     def kv(self) -> SessionKeyValue:
         """Keys and values, in the session's transaction if one is open."""
-        return SessionKeyValue(self)
+        return SessionKeyValue(self.for_call)
 
     def transaction(self, *, isolation: Isolation = "serializable") -> SessionTransaction:
         """Begins the session's transaction, to which its own statements belong, too. If one of them fails outside of a

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Self
 
@@ -15,6 +15,7 @@ from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 from phantomdb.core.support.resource import Resource
+from phantomdb.core.support.savepoints import SavepointGuard
 
 _SAVEPOINT = "\0"  # no statement can name it
 
@@ -36,11 +37,11 @@ def keys_in(session: Session, least: Role) -> KeySpace | TransactionKeyValue:
 class SessionKeyValue:
     """Keys and values in a session. Its methods may raise InsufficientPrivilege and ReadOnlyTransaction."""
 
-    def __init__(self, session: Session) -> None:
-        self._session = session
+    def __init__(self, session: Callable[[], Session]) -> None:
+        self._session = session  # asked at each call, which it may refuse
 
     def _keys(self, least: Role) -> KeySpace | TransactionKeyValue:
-        return keys_in(self._session, least)
+        return keys_in(self._session(), least)
 
     def get(self, key: bytes) -> bytes | None:
         return self._keys(Role.READER).get(key)
@@ -82,16 +83,18 @@ class SessionTransaction(Resource, TransactionMethods):
         self._session, self.is_open = session, True
         self._last, _ = session.transaction_state.current()  # SET TRANSACTION may replace it while it is open
         self._unread = session._unread = []
+        self._guards = session.savepoint_guards = list[SavepointGuard]()
         session.transaction_state.is_owned = not is_run
 
     def _open_session(self) -> Session:
         if not self.is_open:
             raise TransactionClosed
-        return self._session
+        return self._session.for_call()
 
     @property
     def kv(self) -> SessionKeyValue:
-        return SessionKeyValue(self._open_session())
+        self._open_session()
+        return SessionKeyValue(self._open_session)
 
     @property
     def isolation(self) -> Isolation:
@@ -114,7 +117,8 @@ class SessionTransaction(Resource, TransactionMethods):
         session.savepoint(_SAVEPOINT)  # with a name, or a failure would undo the whole transaction at once
         mark = savepoints[-1]
         try:
-            yield
+            with SavepointGuard(self._guards):
+                yield
         except BaseException:
             if self.is_open and self._current().is_open:
                 session.return_to(mark)
@@ -125,8 +129,9 @@ class SessionTransaction(Resource, TransactionMethods):
 
     def commit(self) -> int:
         """Like Transaction.commit()."""
-        session, transaction = self._open_session(), self._current()
+        transaction = self._current()
         try:
+            session = self._open_session()
             self._require_all_read()
             session.transaction_state.is_owned = True
             with session.failing():
@@ -141,7 +146,7 @@ class SessionTransaction(Resource, TransactionMethods):
         if self.is_open:
             self._current()
             session, self.is_open = self._session, False
-            session._unread, session.transaction_state.is_owned = None, True
+            session._unread, session.savepoint_guards, session.transaction_state.is_owned = None, None, True
             session.rollback()
 
     def __enter__(self) -> Self:

@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.result import Result, Row, RowStream
     from phantomdb.core.query.rows.paused import LazyRows
+    from phantomdb.core.support.savepoints import SavepointGuard
     from phantomdb.core.tables.rows import RowTransaction
 
 __all__ = ["RETRY_TIMEOUT_S", "Session", "StalePlan"]
@@ -75,6 +76,7 @@ class Session(SessionState):
     is_implicit = False  # Database has made it for a thread, so to the program its frontends are the database's
     outlives_joined = False  # it keeps its settings, temporary objects and locks after a transaction of join()
     thread_mark: object = None  # of the thread whose `db.kv` follows this session
+    savepoint_guards: list[SavepointGuard] | None = None  # of the `with` blocks of its program's open savepoints
 
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
@@ -92,6 +94,8 @@ class Session(SessionState):
     def frontend(self, name: str) -> Any:
         """The frontend `name` in this session, the same object each time. Raises FeatureNotSupported if it is not
         installed."""
+        if self.savepoint_guards:
+            self.for_call()
         language = self._frontends.get(name)
         if language is None:
             from phantomdb.core.frontends import frontend
@@ -100,6 +104,13 @@ class Session(SessionState):
                 raise FeatureNotSupported(f'the frontend "{name}" has no interface for programs: it lacks session()')
             language = self._frontends[name] = start(self)
         return language
+
+    def for_call(self) -> Self:
+        """Returns this session. Raises InvalidTransactionState while another task or a generator is suspended in one of
+        its savepoints."""
+        if self.savepoint_guards:
+            self.savepoint_guards[-1].require_inside()
+        return self
 
     def interpreter(self) -> Interpreter:
         """What runs the bodies of users' functions in this session."""
