@@ -130,7 +130,8 @@ Further pages specify [values and errors](protocol-values.md), and [failover and
   rollback, 16 if a commit may leave such state, 64 if a call with a cursor has committed writes, and 128 if the
   transaction has taken or released an advisory lock.
 - **statement** names the text for `run` on this connection. It is nil beyond 1,000 statements or 16,384 characters.
-- **settings** is present after SET or the like, for `hello` on a new connection.
+- **settings** is present after SET or the like, for `hello` on a new connection. Inside a transaction the
+  **transaction's settings** come instead: all that hold there, until others come or the transaction ends.
 
 {table("Transactions")}
 

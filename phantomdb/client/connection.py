@@ -356,6 +356,8 @@ class Connection:
             self._routes.renew()
         if rows.settings is not None:
             self.session.settings, self.session.has_run_set = rows.settings, True
+        if rows.transaction_settings not in (None, self.session.transaction_settings):  # equal ones share connections
+            self.session.transaction_settings = rows.transaction_settings
         if rows.taken_values is not None:
             self.session.taken_values = dict(rows.taken_values)
 

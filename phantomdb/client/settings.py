@@ -27,10 +27,16 @@ class SessionSettings:
 
 
 class CallerSettings:
-    """The settings as one thread or task has them. A task follows `parent`, if that has run a SET."""
+    """The settings as one thread or task has them. A task follows `parent`, if that has run a SET. One that was started
+    in a transaction keeps the settings `of_transaction`, if that had set any."""
 
-    def __init__(self, session: SessionSettings, parent: CallerSettings | None = None) -> None:
-        self._session = session
+    def __init__(
+        self,
+        session: SessionSettings,
+        parent: CallerSettings | None = None,
+        of_transaction: dict[str, str] | None = None,
+    ) -> None:
+        self._session, self.of_transaction = session, of_transaction
         self._own: dict[str, str] | None = None
         self._setter: CallerSettings | None = None  # the nearest of the parents that has its own
         if parent is not None:
@@ -38,6 +44,8 @@ class CallerSettings:
 
     @property
     def values(self) -> dict[str, str]:
+        if self.of_transaction is not None:
+            return self.of_transaction
         own = (self._setter or self)._own
         if own is None:
             return self._session.values
@@ -77,5 +85,5 @@ class CallerSettings:
         """Notes a SET that has run on the connection."""
         session = connection.session
         if session.has_run_set:
-            session.has_run_set, self._setter = False, None
+            session.has_run_set, self._setter, self.of_transaction = False, None, None
             self._own = self._session.values = session.settings

@@ -51,7 +51,8 @@ async def _sql(connection: Connection, text: str, parameters: Parameters) -> Res
     except NotSendable as error:
         raise FeatureNotSupported(str(error)) from None
     connection.notices = answer.notices
-    if answer.state != connection.session.reported or answer.settings is not None or answer.taken_values:
+    has_settings = answer.settings is not None or answer.transaction_settings is not None
+    if answer.state != connection.session.reported or has_settings or answer.taken_values:
         connection.learn(answer)
     if statement is None or answer.names is not None or answer.statement is not None:
         statement = _described(connection, text, answer)

@@ -49,6 +49,7 @@ class SessionState:
         self.has_changed_locks = False  # its last transaction, by State.CHANGED_LOCKS
         self.reported = 0  # the number of the State in the last answer
         self.settings: dict[str, str] = {}  # made by SET outside transactions
+        self.transaction_settings: dict[str, str] | None = None  # all that hold in the open one, once it has set any
         self.has_run_set = False  # for settings.py, which clears it
         self.isolation: str | None = None  # for transactions that BEGIN starts
         # By sequence, the values that its statements have taken in borrowed sessions, and that it has yet to be told.
@@ -75,6 +76,7 @@ class SessionState:
         self.transaction = FAILED_BLOCK if State.FAILED in state else BLOCK if State.IN_TRANSACTION in state else NONE
         if self.transaction is NONE:
             self.holds_state, self.ended_count = State.HOLDS_STATE in state, self.ended_count + was_open
+            self.transaction_settings = None
         else:
             self.holds_state |= State.HOLDS_AFTER_END in state
             self.has_changed_locks = bool(number & _CHANGED_LOCKS)
@@ -93,7 +95,7 @@ class SessionState:
 
     def end_transaction(self) -> None:
         self.is_lost = self.is_lost and self.holds_state
-        self.transaction, self.commit_leaves_state = NONE, False
+        self.transaction, self.commit_leaves_state, self.transaction_settings = NONE, False, None
         self.ended_count += 1
 
     def effects(self, name: str, arguments: Sequence[Any]) -> list[Effect]:

@@ -100,14 +100,17 @@ class Rows(Answer):
     statement: int | None = None  # names the text in later calls
     settings: dict[str, str] | None = None  # sent only if they have changed
     taken_values: Sequence[tuple[int, int]] | None = None  # of sequences, by a statement of a borrowed session
+    transaction_settings: dict[str, str] | None = None  # all that hold in the open transaction, once it has set any
 
     def wire(self) -> Wire:
         fields = astuple(self)
-        return "rows", *(fields if self.taken_values else fields[:-2] if self.settings is None else fields[:-1])
+        if self.transaction_settings is None:
+            fields = fields[:-1] if self.taken_values else fields[:-3] if self.settings is None else fields[:-2]
+        return "rows", *fields
 
     @staticmethod
     def of(message: Sequence[Any]) -> Rows:  # every statement pays for this, so it looks nothing up
-        return Rows(*message[2:13])
+        return Rows(*message[2:14])
 
 
 class Documents(Answer):

@@ -163,7 +163,8 @@ SECTIONS: dict[str, list[Call]] = {
         Call(
             "sql",
             {"text": str},
-            "`rows` names, types, rows, tag, row count, cursor, notices, state, statement[, settings[, values]]",
+            "`rows` names, types, rows, tag, row count, cursor, notices, state, statement"
+            "[, settings[, values[, transaction's settings]]]",
             optional={"parameters": Parameters},
             may_write=True,
         ),

@@ -2,7 +2,7 @@
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import asynccontextmanager, contextmanager, nullcontext, suppress
 from contextvars import Context
 
 import pytest
@@ -313,6 +313,63 @@ def test_a_task_begins_with_the_role_and_settings_of_its_parent():
         async with db.transaction():
             await db.sql("SET ROLE staff")
         assert await grandchild(db) == "ann"
+
+    awaited(test)
+
+
+@pytest.mark.parametrize("is_session", [False, True], ids=["database", "session"])
+@pytest.mark.parametrize("is_block", [False, True], ids=["BEGIN", "block"])
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [("SET LOCAL ROLE staff; SET LOCAL app.who = 'ann'", [])],
+        [("SELECT set_config(?, ?, true)", pair) for pair in (["app.who", "ann"], ["role", "staff"])],
+    ],
+    ids=["SET LOCAL", "set_config"],
+)
+def test_a_task_keeps_the_role_of_the_transaction_in_which_it_was_started(is_session, is_block, steps):
+    @asynccontextmanager
+    async def begun(db):
+        await db.sql("BEGIN")
+        yield
+        await db.sql("COMMIT")
+
+    async def once(db):
+        async def late():
+            await has_ended.wait()
+            return await scalar(db), await asyncio.create_task(scalar(db))
+
+        has_ended = asyncio.Event()
+        before = asyncio.create_task(late())
+        async with db.transaction() if is_block else begun(db):
+            for step in steps:
+                await db.sql(*step)
+            assert await asyncio.gather(scalar(db), scalar(db)) == ["ann", "ann"]
+            inside = asyncio.create_task(late())
+        after = asyncio.create_task(late())
+        has_ended.set()
+        assert await asyncio.gather(before, inside, after) == [(who, who) for who in ("ann ben", "ann", "ann ben")]
+        async with db.transaction() if is_block else begun(db):
+            plain = asyncio.create_task(late())
+        assert await plain == ("ann ben", "ann ben")
+
+    async def test(db):
+        async with db.session() if is_session else nullcontext(db) as used:
+            for _ in range(4):  # repeated statements take other paths
+                await once(used)
+
+    awaited(test)
+
+
+@pytest.mark.parametrize(
+    "undoing", ["ROLLBACK TO before", "COMMIT AND CHAIN", "ROLLBACK; BEGIN", "SET LOCAL ROLE NONE"]
+)
+def test_a_task_does_not_inherit_what_its_transaction_has_undone(undoing):
+    async def test(db):
+        await db.sql("BEGIN; SAVEPOINT before; SET LOCAL ROLE staff")
+        assert await asyncio.create_task(scalar(db)) is None
+        await db.sql(undoing)
+        assert await asyncio.create_task(scalar(db)) == "ann ben"
 
     awaited(test)
 

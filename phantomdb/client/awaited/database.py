@@ -134,6 +134,8 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
         self._source = await sessions.transaction(settings, may_borrow=generator is None)  # its caller goes on
         await self._source.begin(self.isolation, turn, holds, sessions.owner().connection, is_repeated=is_repeated)
         self._source.enter(sessions, generator, is_managed)
+        if generator is None:  # else its caller's tasks would inherit them, too
+            self._source.pass_settings_on(self._pool)
         return self
 
     @property

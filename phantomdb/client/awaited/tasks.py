@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
 from phantomdb.client.awaited.driver import ASYNCIO, wake
-from phantomdb.client.awaited.inheritance import SettingsSnapshot, settings_of_parent
+from phantomdb.client.awaited.inheritance import SettingsSnapshot, current_snapshot
 from phantomdb.client.awaited.transactions import AwaitedTransaction
 from phantomdb.client.connection import CALLING, Connection
 from phantomdb.client.dialing import is_out_of_files
@@ -75,6 +75,13 @@ class _Owner:
             return self.settings.values
         return self.initial if self.connection is None else self.connection.session.settings
 
+    def for_children(self) -> dict[str, str] | None:
+        """The settings of the tasks that it starts outside of a block. None: those of its session()."""
+        own = None if self.is_lent else self.connection
+        if own is not None and own.session.transaction_settings is not None:  # after a BEGIN of the program
+            return own.session.transaction_settings
+        return self.inherited() if self.settings is None else self.settings.of_transaction
+
     def can_replace(self, connection: Connection) -> bool:
         """Whether a new session with the task's initial settings would do as well."""
         session = connection.session
@@ -114,20 +121,26 @@ class _Sessions:
         """Returns the _Owner of the running task, which is about to make a call."""
         task = asyncio.current_task(self.loop)
         if task is None or (owner := self._owners.get(task)) is None:
-            owner = _Owner(settings_of_parent(self._pool))
-            if (session := self._pool.settings) is not None:
-                ancestors = _ANCESTORS.get(WeakKeyDictionary()).copy()
-                owner.settings = ancestors[self] = CallerSettings(session, ancestors.get(self))
-                _ANCESTORS.set(ancestors)
+            owner = self._new_owner()
             if task is None:  # a callback of the loop
                 owner.has_ended = True
             else:
                 self._owners[task] = owner
                 task.add_done_callback(self._end)
-        if owner.settings is None and task is not None:
+        if task is not None and enclosing(self) is None:  # a block has a snapshot of its own
             if owner.snapshot is not None:
                 owner.snapshot.freeze()
-            owner.snapshot = SettingsSnapshot(self._pool, owner.inherited)
+            owner.snapshot = SettingsSnapshot(self._pool, owner.for_children)
+        return owner
+
+    def _new_owner(self) -> _Owner:
+        snapshot = current_snapshot(self._pool)
+        inherited = None if snapshot is None else snapshot.settings()
+        if (session := self._pool.settings) is None:
+            return _Owner(inherited or {})
+        owner, ancestors = _Owner({}), _ANCESTORS.get(WeakKeyDictionary()).copy()
+        owner.settings = ancestors[self] = CallerSettings(session, ancestors.get(self), inherited)
+        _ANCESTORS.set(ancestors)
         return owner
 
     def _end(self, task: asyncio.Task[Any]) -> None:

@@ -16,6 +16,7 @@ from sys import _getframe
 from typing import TYPE_CHECKING
 
 from phantomdb.client.awaited.driver import ASYNCIO, Turn
+from phantomdb.client.awaited.inheritance import SettingsSnapshot, current_snapshot
 from phantomdb.client.connection import Connection
 from phantomdb.client.sources import Operation
 from phantomdb.client.transactions import Transaction
@@ -53,10 +54,26 @@ class AwaitedTransaction(Transaction):
 
     _call_count, _is_committing = 0, False
     _afterwards: list[Callable[[], None]] | None = None  # while a call runs: what must not come between its requests
+    _for_children: SettingsSnapshot | None = None  # of its block
 
     @cached_property
     def _whole(self) -> _Scope:
         return _Scope()
+
+    def pass_settings_on(self, client: object) -> None:
+        """Until end(), the tasks that the caller starts inherit the settings of this transaction."""
+        session = self.own().session
+        self._for_children = SettingsSnapshot(client, lambda: session.transaction_settings, current_snapshot(client))
+
+    async def end(self, error: BaseException | None) -> None:
+        if self._for_children is not None and self._for_children.outer is not None:
+            self._for_children.outer.make_current()
+        await super().end(error)
+
+    def _leave(self, connection: Connection) -> None:
+        if self._for_children is not None:
+            self._for_children.freeze()
+        super()._leave(connection)
 
     async def apply(
         self,

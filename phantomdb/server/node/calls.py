@@ -156,6 +156,7 @@ class Calls(SessionCalls):
         self._admitted: Cancellation | None = None  # of the running call, once a node of a cluster has let it in
         self._cut_short: Cancellation | None = None  # of the last call that the end of its term has cancelled
         self._settings: dict[str, str] = {}  # of the session, as the client knows them
+        self._has_told_others = False  # the client may take other settings for those of the open transaction
         self._first_settings: SettingsSnapshot | None = None  # those of a new session
         self._texts: dict[str, int] = {}  # statements that the client may name by a number
         self._by_number: list[str] = []
@@ -561,7 +562,7 @@ class Calls(SessionCalls):
         if is_set and not session.in_transaction:
             answer.settings = self._settings = dict(session.settings.values)
             session.has_run_set = False
-        answer.taken_values = self.take_values()
+        answer.taken_values, answer.transaction_settings = self.take_values(), self._transaction_settings()
         if not result.has_rows:
             return answer
         if not self._takes_json_text:
@@ -581,6 +582,12 @@ class Calls(SessionCalls):
                 self._types, self._wire_types = result.types, [type_to_wire(type_) for type_ in result.types]
             answer.names, answer.types = list(result.names), self._wire_types
         return answer
+
+    def _transaction_settings(self) -> dict[str, str] | None:
+        """The settings of the open transaction while they are not the session's, and once more when they are again."""
+        session, had_told = self.inner or self.session, self._has_told_others
+        self._has_told_others = session.in_transaction and session.settings.values != self._settings
+        return dict(session.settings.values) if self._has_told_others or (had_told and session.in_transaction) else None
 
     def call_route(self, text: str, parameters: Any, borrows: bool = False, by_policies: bool = False) -> Answer:
         """Tells the route of a statement: [its hashed parameters or nil, the node of each hash slot]. Unless the client
