@@ -5,10 +5,13 @@ from __future__ import annotations
 import errno
 import logging
 import math
+import os
+import resource
 import shutil
 from pathlib import Path
 
 import httpx
+import psycopg
 import pytest
 
 import phantomdb
@@ -20,6 +23,7 @@ from phantomdb.server.backups import schedule
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.run import require_own_place, require_usable
 from tests.support.server.served import served, web_server
+from tests.support.server.workers import with_workers
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -42,7 +46,7 @@ def test_a_failed_sync_fails_both_probes(caplog: pytest.LogCaptureFixture) -> No
         disk.fail("sync", path_contains=".log", errno=errno.EIO)
         with pytest.raises(PhantomError):
             db.kv.put(b"b", b"")
-        until(lambda: "a sync failed" in caplog.text)  # without being asked
+        until(lambda: "writing stopped" in caplog.text)  # without being asked
         assert probe(client, "/health") == probe(client, "/ready") == (503, "cannot_write")
 
 
@@ -69,6 +73,18 @@ def test_a_refused_large_value_fails_readiness_for_a_while(
         assert [probe(client, path) for path in ("/ready", "/health")] == [(503, "cannot_write"), (200, None)]
         monkeypatch.setattr(writability, "REFUSAL_S", 0)
         assert probe(client, "/ready") == (200, None) and "can write again" in caplog.text
+
+
+@pytest.mark.skipif(not hasattr(resource, "prlimit"), reason="it needs Linux's prlimit()")
+def test_a_refused_write_of_a_worker_fails_readiness(tmp_path: Path) -> None:
+    before = "import math; from phantomdb.core.storage import writability; writability.REFUSAL_S = math.inf"
+    with with_workers(tmp_path / "db", 1, before=before) as server, server.http() as client, server.postgres() as sql:
+        sql.execute("CREATE TABLE file (data bytea)")
+        assert probe(client, "/ready") == (200, None)
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (100_000, resource.RLIM_INFINITY))
+        with pytest.raises(psycopg.Error, match="too large"):
+            sql.execute("INSERT INTO file VALUES (%s)", [os.urandom(200_000)])
+        assert probe(client, "/ready") == (503, "cannot_write")
 
 
 def test_a_removed_folder_fails_both_probes(tmp_path: Path) -> None:

@@ -30,14 +30,16 @@ from phantomdb.core._ext.storage.replicas.entries cimport ENTRY_HEADER_BYTES, en
 from phantomdb.core._ext.storage.sharding cimport LATE_PREFIX, RULES_PREFIX
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.sstable.format cimport Buffer, buffer_append, buffer_free, buffer_reserve
-from phantomdb.core._ext.storage.status cimport (BUSY, FAILED, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail,
-                                                 raise_status)
+from phantomdb.core._ext.storage.status cimport (BUSY, COMMIT_UNKNOWN, IO_ERROR, NO_MEMORY, NO_OFFSET, ErrorDetail,
+                                                 error_detail, fail, raise_status)
 from phantomdb.core._ext.storage.transactions.intents cimport Intents, intents_holder, intents_lock
 from phantomdb.core._ext.storage.transactions.read_set cimport ReadSet, read_set_clear, read_set_free, read_set_new
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.storage.transactions.write_set cimport write_set_add, write_set_mark
 from phantomdb.core._ext.storage.tree.view cimport View, view_release
 from phantomdb.core._ext.storage.value_log.values cimport value_log_sync
+
+from phantomdb.core._ext.storage.status import io_observers
 
 cdef enum:
     KEPT_BYTES = 65536               # of a channel's buffers between two requests
@@ -110,12 +112,22 @@ cdef bint receive(Channel *channel) noexcept nogil:
     return size == 0 or line_receive(&channel.line, received.data + received.size, size, size) != 0
 
 
+cdef void report_io_error() noexcept with gil:
+    """The worker raises the error, but this process answers for the disk, at /ready and in the log."""
+    cdef ErrorDetail *detail = error_detail()
+    message, path = detail.message.decode("utf-8", "replace"), detail.path.decode("utf-8", "replace")
+    for observe in io_observers:
+        observe(message, path or None, detail.errno_value or None)
+
+
 cdef bint answer(Channel *channel, int status) noexcept nogil:
     cdef const int *descriptors = <const int *> channel.descriptors.data
     cdef const void *body = channel.body.data
     cdef size_t i
     cdef bint is_sent
     channel.answer.status, channel.answer.body_size = status, channel.body.size
+    if status == IO_ERROR:
+        report_io_error()
     if status < 0:
         body, channel.answer.body_size = error_detail(), sizeof(ErrorDetail)
     is_sent = line_send(&channel.line, &channel.answer, sizeof(Answer), body, channel.answer.body_size, NULL, 0)
@@ -359,7 +371,7 @@ cdef class Attachment:
             status = self.engine.check_usable()
             if status < 0:
                 sub_u32(&self.engine.finishing, 1)
-                return fail(FAILED, "the database was closed during the commit", NULL, <uint64_t> NO_OFFSET)
+                return fail(COMMIT_UNKNOWN, "the database was closed during the commit", NULL, <uint64_t> NO_OFFSET)
             status = self.engine.finish_commit(ts, end_lsn)
         self.holders.end_visible()
         return status
