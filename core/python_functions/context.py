@@ -92,7 +92,7 @@ class Context(QueryMethods):
     def _open(self) -> Session:
         if not self._is_open:
             raise TransactionClosed("a context ends when its function returns; after that, use the database itself")
-        return self.session
+        return self.session.for_call()
 
 
 def _call_after_commit(call: partial[object]) -> None:

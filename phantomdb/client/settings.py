@@ -28,7 +28,7 @@ class SessionSettings:
 
 class CallerSettings:
     """The settings as one thread or task has them. A task follows `parent`, if that has run a SET. One that was started
-    in a transaction keeps the settings `of_transaction`, if that had set any."""
+    in a transaction keeps the settings `of_transaction`, if that had set any, and keeps its SETs to itself."""
 
     def __init__(
         self,
@@ -84,6 +84,8 @@ class CallerSettings:
     def take(self, connection: Connection) -> None:
         """Notes a SET that has run on the connection."""
         session = connection.session
-        if session.has_run_set:
-            session.has_run_set, self._setter, self.of_transaction = False, None, None
+        if session.has_run_set and self.of_transaction is not None:  # they have a SET LOCAL, which must not spread
+            session.has_run_set, self.of_transaction = False, session.settings
+        elif session.has_run_set:
+            session.has_run_set, self._setter = False, None
             self._own = self._session.values = session.settings

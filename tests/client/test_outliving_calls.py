@@ -301,16 +301,20 @@ def test_the_keys_of_a_transaction_end_with_it(owner):
         keys.put(b"late", b"")
 
 
-@pytest.mark.parametrize("writes_beside", [False, True])
-def test_a_function_of_an_app_leaves_no_savepoint_halfway(writes_beside):
+@pytest.mark.parametrize(
+    "beside",
+    [None, lambda context: context.sql(ADD, [1]), lambda context: context.after_commit(print)],
+    ids=["return", "sql", "after_commit"],
+)
+def test_a_function_of_an_app_leaves_no_savepoint_halfway(beside):
     app, generators = phantomdb.App(), []
 
     @app.mutation
     def halfway(context: phantomdb.Context) -> bool:
         generators.append(steps(context))
         next(generators[0])
-        if writes_beside:
-            context.sql(ADD, [1])
+        if beside is not None:
+            beside(context)
             generators[0].close()
         return True
 

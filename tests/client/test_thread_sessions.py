@@ -374,6 +374,81 @@ def test_a_task_does_not_inherit_what_its_transaction_has_undone(undoing):
     awaited(test)
 
 
+async def after(event, db):
+    await event.wait()
+    return await scalar(db)
+
+
+@pytest.mark.parametrize("last", ["RESET ROLE", "SET LOCAL ROLE NONE"])
+def test_the_tasks_of_a_block_go_on_with_the_settings_of_their_start(last):
+    async def test(db):
+        has_ended, children = asyncio.Event(), []
+        await db.sql("SET ROLE staff")
+        async with db.transaction() as txn:
+            children.append(asyncio.create_task(after(has_ended, db)))
+            for who in ("ann", "ben"):
+                await txn.sql("SELECT set_config('app.who', ?, true)", [who])
+                children.append(asyncio.create_task(after(has_ended, db)))
+            await asyncio.gather(db.sql(last))
+        has_ended.set()
+        assert await asyncio.gather(*children) == [None, "ann", "ben"]
+
+    awaited(test)
+
+
+@pytest.mark.parametrize(("then", "seen"), [(None, "ann"), ("RESET ROLE; RESET app.who", "ann ben")])
+def test_a_task_does_not_inherit_what_a_savepoint_has_undone(then, seen):
+    async def test(db):
+        has_ended = asyncio.Event()
+        async with db.transaction() as txn:
+            await db.sql(AS_ANN)
+            with suppress(KeyError):
+                async with txn.savepoint():
+                    await db.sql("RESET ROLE; RESET app.who")
+                    raise KeyError
+            if then is not None:
+                await db.sql(then)
+            child = asyncio.create_task(after(has_ended, db))
+        has_ended.set()
+        assert await child == seen
+
+    awaited(test)
+
+
+def test_an_inherited_set_local_does_not_spread_in_a_session():
+    async def test(db):
+        async def child():
+            await has_ended.wait()
+            await session.sql("SET statement_timeout = '500s'")
+            return await scalar(session), await asyncio.create_task(scalar(session, "SHOW statement_timeout"))
+
+        has_ended = asyncio.Event()
+        async with db.session(role="staff") as session:
+            async with session.transaction():
+                await session.sql("SET LOCAL app.who = 'ann'")
+                task = asyncio.create_task(child())
+            has_ended.set()
+            assert await task == ("ann", "500s")
+            assert (await scalar(session), await asyncio.create_task(scalar(session))) == (None, None)
+
+    awaited(test)
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "is_block"),
+    [(AS_ANN, "RESET ROLE", False), (f"BEGIN; {AS_ANN}", "ROLLBACK", False), (AS_ANN, "RESET ROLE", True)],
+)
+def test_a_call_in_a_task_of_its_own_is_not_overtaken_by_the_next(first, last, is_block):
+    async def test(db):
+        async with db.transaction() if is_block else nullcontext():
+            await db.sql(first)
+            call = asyncio.create_task(db.sql(SEEN))
+            await db.sql(last)
+            assert (await call).scalar() == "ann"
+
+    awaited(test)
+
+
 def test_a_set_reaches_neither_parent_nor_siblings_nor_earlier_children():
     async def test(db):
         all_have_set = asyncio.Barrier(4)

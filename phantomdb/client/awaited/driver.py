@@ -59,6 +59,23 @@ class Turn:
         self.is_taken = False
 
 
+class Tickets:
+    """Keeps calls in the order in which they were made. A call that create_task() has got starts only in the loop's
+    next round, so the next call of its maker would overtake it, and might take its role away."""
+
+    _last_made = _last_started = 0
+
+    def take(self) -> int:
+        self._last_made += 1
+        return self._last_made
+
+    async def wait(self, ticket: int) -> None:
+        """Lets earlier calls start. They get one round and no more, since a coroutine may never be awaited."""
+        if ticket > self._last_started + 1:
+            await asyncio.sleep(0)
+        self._last_started = max(ticket, self._last_started)
+
+
 class AsyncioDriver:
     """Uses whichever loop runs."""
 

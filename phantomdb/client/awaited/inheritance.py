@@ -10,24 +10,24 @@ end: work that was begun under a role must not go on without it.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from types import MappingProxyType
 from weakref import ref
 
+from phantomdb.client.states import SessionState
+
 _SNAPSHOTS: ContextVar[Mapping[ref[object], SettingsSnapshot]] = ContextVar("settings", default=MappingProxyType({}))
 
 
 class SettingsSnapshot:
-    """What the tasks inherit that the running task starts from now on. `client` stands for one database object. If
-    `read` gives None, they inherit what the `outer` snapshot has."""
+    """What the tasks inherit that the running task starts from now on. `client` stands for one database object."""
 
-    __slots__ = ("_client", "_read", "outer")
+    __slots__ = ("_client", "read")
 
-    def __init__(
-        self, client: object, read: Callable[[], dict[str, str] | None], outer: SettingsSnapshot | None = None
-    ) -> None:
-        self._client, self._read, self.outer = ref(client), read, outer
+    def __init__(self, client: object, read: Callable[[], dict[str, str] | None]) -> None:
+        self._client, self.read = ref(client), read
         self.make_current()
 
     def make_current(self) -> None:
@@ -35,14 +35,34 @@ class SettingsSnapshot:
         snapshots[self._client] = self
         _SNAPSHOTS.set(snapshots)
 
-    def settings(self) -> dict[str, str] | None:
-        own = self._read()
-        return self.outer.settings() if own is None and self.outer is not None else own
-
     def freeze(self) -> None:
         """Keeps later changes from the tasks that have been started by now."""
-        settings = self._read()
-        self._read = lambda: settings
+        settings = self.read()
+        self.read = lambda: settings
+
+
+class BlockSnapshots:
+    """The snapshots of the running task inside the block of a transaction, which has `session`."""
+
+    def __init__(self, client: object, session: SessionState) -> None:
+        self._client, self._task, self._outer = client, asyncio.current_task(), current_snapshot(client)
+        at_begin = None if self._outer is None else self._outer.read()
+        self._read = lambda: at_begin if session.transaction_settings is None else session.transaction_settings
+        self._open = SettingsSnapshot(client, self._read)
+
+    def renew(self) -> None:
+        """Called when a call of the transaction is made. Those of other tasks, or in an inner block, change nothing."""
+        if current_snapshot(self._client) is self._open and asyncio.current_task() is self._task:
+            self._open.freeze()
+            self._open = SettingsSnapshot(self._client, self._read)
+
+    def freeze(self) -> None:
+        """Called before the transaction ends."""
+        self._open.freeze()
+
+    def end(self) -> None:
+        if self._outer is not None:
+            self._outer.make_current()
 
 
 def current_snapshot(client: object) -> SettingsSnapshot | None:

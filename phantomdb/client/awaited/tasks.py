@@ -28,7 +28,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
-from phantomdb.client.awaited.driver import ASYNCIO, wake
+from phantomdb.client.awaited.driver import ASYNCIO, Tickets, wake
 from phantomdb.client.awaited.inheritance import SettingsSnapshot, current_snapshot
 from phantomdb.client.awaited.transactions import AwaitedTransaction
 from phantomdb.client.connection import CALLING, Connection
@@ -61,6 +61,7 @@ class _Owner:
         self.initial = initial  # its settings while it has no connection
         self.snapshot: SettingsSnapshot | None = None  # for the tasks that it starts
         self.connection: Connection | None = None
+        self.tickets = Tickets()
         self.calls = 0  # that use this connection
         self.others: list[Connection] = []  # overlapping calls have left something in them
         self.transactions = 0
@@ -135,7 +136,7 @@ class _Sessions:
 
     def _new_owner(self) -> _Owner:
         snapshot = current_snapshot(self._pool)
-        inherited = None if snapshot is None else snapshot.settings()
+        inherited = None if snapshot is None else snapshot.read()
         if (session := self._pool.settings) is None:
             return _Owner(inherited or {})
         owner, ancestors = _Owner({}), _ANCESTORS.get(WeakKeyDictionary()).copy()
@@ -164,7 +165,15 @@ class _Sessions:
 
     # ---------------------------------------------------------------- calls and transactions
 
-    async def call(self, owner: _Owner, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
+    def call(self, operation: Operation, arguments: Arguments, named: Keywords) -> Steps[object]:
+        """A call of the running task outside of a block, or one that was made in a block and has missed its commit."""
+        owner = self.owner()
+        return self._call(owner, owner.tickets.take(), operation, arguments, named)
+
+    async def _call(
+        self, owner: _Owner, ticket: int, operation: Operation, arguments: Arguments, named: Keywords
+    ) -> Any:
+        await owner.tickets.wait(ticket)
         connection = owner.connection
         if owner.settings is not None:
             operation, arguments = owner.settings.run, (operation, *arguments)
@@ -189,10 +198,6 @@ class _Sessions:
                 self._rest(owner, connection)
             self._working.discard(connection)
             self._leave()
-
-    def call_alone(self, operation: Operation, arguments: Arguments, named: Keywords) -> Steps[object]:
-        """For a call that was made in a block, and has missed its commit."""
-        return self.call(self.owner(), operation, arguments, named)
 
     def _rest(self, owner: _Owner, connection: Connection) -> None:
         if owner.has_ended:
@@ -396,8 +401,8 @@ class Tasks(Source):
         except RuntimeError:  # asyncio.run(db.sql(...))
             return _later(partial(self.apply, operation, arguments, named))
         if (transaction := enclosing(sessions)) is not None:
-            return transaction.apply(operation, arguments, named, sessions.call_alone)
-        return sessions.call(sessions.owner(), operation, arguments, named)
+            return transaction.apply(operation, arguments, named, sessions.call)
+        return sessions.call(operation, arguments, named)
 
 
 async def _later(call: Callable[[], Steps[object]]) -> Any:

@@ -15,8 +15,8 @@ from functools import cached_property, partial
 from sys import _getframe
 from typing import TYPE_CHECKING
 
-from phantomdb.client.awaited.driver import ASYNCIO, Turn
-from phantomdb.client.awaited.inheritance import SettingsSnapshot, current_snapshot
+from phantomdb.client.awaited.driver import ASYNCIO, Tickets, Turn
+from phantomdb.client.awaited.inheritance import BlockSnapshots
 from phantomdb.client.connection import Connection
 from phantomdb.client.sources import Operation
 from phantomdb.client.transactions import Transaction
@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from types import FrameType
 
     from phantomdb.protocol.drivers import Arguments, Keywords, Steps
+
+    _Alone = Callable[[Operation, Arguments, Keywords], Steps[object]]
 
 STALL_S = 30.0  # a savepoint that makes no call for so long may be awaiting the task that waits for it
 
@@ -54,20 +56,23 @@ class AwaitedTransaction(Transaction):
 
     _call_count, _is_committing = 0, False
     _afterwards: list[Callable[[], None]] | None = None  # while a call runs: what must not come between its requests
-    _for_children: SettingsSnapshot | None = None  # of its block
+    _for_children: BlockSnapshots | None = None
 
     @cached_property
     def _whole(self) -> _Scope:
         return _Scope()
 
+    @cached_property
+    def _tickets(self) -> Tickets:
+        return Tickets()
+
     def pass_settings_on(self, client: object) -> None:
         """Until end(), the tasks that the caller starts inherit the settings of this transaction."""
-        session = self.own().session
-        self._for_children = SettingsSnapshot(client, lambda: session.transaction_settings, current_snapshot(client))
+        self._for_children = BlockSnapshots(client, self.own().session)
 
     async def end(self, error: BaseException | None) -> None:
-        if self._for_children is not None and self._for_children.outer is not None:
-            self._for_children.outer.make_current()
+        if self._for_children is not None:
+            self._for_children.end()
         await super().end(error)
 
     def _leave(self, connection: Connection) -> None:
@@ -75,14 +80,18 @@ class AwaitedTransaction(Transaction):
             self._for_children.freeze()
         super()._leave(connection)
 
-    async def apply(
-        self,
-        operation: Operation,
-        arguments: Arguments,
-        named: Keywords,
-        alone: Callable[[Operation, Arguments, Keywords], Steps[object]] | None = None,
-    ) -> object:
+    def apply(
+        self, operation: Operation, arguments: Arguments, named: Keywords, alone: _Alone | None = None
+    ) -> Steps[object]:
         """`alone` runs a call of the database whose turn comes after the commit."""
+        if self._for_children is not None and self.connection is not None:
+            self._for_children.renew()
+        return self._apply(self._tickets.take(), operation, arguments, named, alone)
+
+    async def _apply(
+        self, ticket: int, operation: Operation, arguments: Arguments, named: Keywords, alone: _Alone | None
+    ) -> object:
+        await self._tickets.wait(ticket)
         scope = await self._take_turn()
         try:
             if (connection := self.connection) is not None:
@@ -191,6 +200,7 @@ class AwaitedTransaction(Transaction):
         try:
             mark = await self.mark()
             self._call_count += 1
+            settings = None if self.connection is None else self.connection.session.transaction_settings
             _SAVEPOINTS.set((*(one for one in _SAVEPOINTS.get() if one.is_open or one.refuses_calls), scope))
             try:
                 yield
@@ -199,18 +209,21 @@ class AwaitedTransaction(Transaction):
             except BaseException as error:
                 # The caller of a generator has the scope in its context, too, and must be able to go on.
                 scope.is_open, scope.refuses_calls = False, not isinstance(error, GeneratorExit)
-                await self._undo(scope, mark, error)
+                await self._undo(scope, mark, settings, error)
                 raise
         finally:
             scope.is_open, scope.generator = False, None
             _SAVEPOINTS.set(tuple(one for one in _SAVEPOINTS.get() if one is not scope))
             outer.turn.release()
 
-    async def _undo(self, scope: _Scope, mark: int, error: BaseException) -> None:
-        if any(one.is_undone for one in scope.lineage()):  # others may have written since
+    async def _undo(self, scope: _Scope, mark: int, settings: dict[str, str] | None, error: BaseException) -> None:
+        """`settings` are the transaction's at the mark. The server's answer lacks them, and may never be read."""
+        connection = self.connection
+        if connection is None or any(one.is_undone for one in scope.lineage()):  # others may have written since
             return
         scope.is_undone = True
-        if self._afterwards is not None and self.connection is not None:
-            self._afterwards.append(partial(self.connection.post, "rollback_to", mark))
+        self._after_the_call(partial(setattr, connection.session, "transaction_settings", settings))
+        if self._afterwards is not None:
+            self._afterwards.append(partial(connection.post, "rollback_to", mark))
         else:
             await self.rollback_to(mark, error)

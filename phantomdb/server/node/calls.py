@@ -589,6 +589,11 @@ class Calls(SessionCalls):
         self._has_told_others = session.in_transaction and session.settings.values != self._settings
         return dict(session.settings.values) if self._has_told_others or (had_told and session.in_transaction) else None
 
+    def call_rollback_to(self, mark: int) -> Answer:
+        answer = super().call_rollback_to(mark)
+        self._transaction_settings()  # the client goes back to those of the mark by itself
+        return answer
+
     def call_route(self, text: str, parameters: Any, borrows: bool = False, by_policies: bool = False) -> Answer:
         """Tells the route of a statement: [its hashed parameters or nil, the node of each hash slot]. Unless the client
         `borrows` sessions, only a statement that leaves nothing in its session has one. `by_policies`: a third item is
