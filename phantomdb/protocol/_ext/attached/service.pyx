@@ -39,6 +39,7 @@ from phantomdb.core._ext.storage.transactions.write_set cimport write_set_add, w
 from phantomdb.core._ext.storage.tree.view cimport View, view_release
 from phantomdb.core._ext.storage.value_log.values cimport value_log_sync
 
+cdef list io_observers               # a C variable, which the import sets
 from phantomdb.core._ext.storage.status import io_observers
 
 cdef enum:
