@@ -137,16 +137,18 @@ def test_a_change_of_the_map_moves_a_replica_even_the_leader(three: Cluster) -> 
 
 
 @pytest.mark.long
-def test_an_idle_group_goes_quiet_and_a_read_wakes_it(three: Cluster) -> None:
-    spread(three.any)
-    eventually(three.leaders_are_as_mapped)
-    leader = eventually(lambda: (found := three.leader(0)).raft.leading.is_quiet and found)
-    eventually(lambda: leader.raft.lease_until < time.monotonic())
-    term = leader.raft.term
-    for replica in three.replicas(0):
-        replica.catch_up(60)
-    eventually(leader.log.replica.strict_ts)
-    assert leader.raft.term == term
+@pytest.mark.parametrize("lease_reads", [False, True])
+def test_an_idle_group_goes_quiet_and_a_read_wakes_it(tmp_path: Path, lease_reads: bool) -> None:
+    with closing(Cluster(tmp_path, lease_reads=lease_reads)) as three:
+        spread(three.begin(3).any)
+        eventually(three.leaders_are_as_mapped)
+        leader = eventually(lambda: (found := three.leader(0)).raft.leading.is_quiet and found)
+        eventually(lambda: leader.raft.lease_until < time.monotonic())
+        term = leader.raft.term
+        for replica in three.replicas(0):
+            replica.catch_up(60)
+        eventually(lambda: bool(leader.log.replica.strict_ts()) == lease_reads)
+        assert leader.raft.term == term
 
 
 def test_groups_share_threads_and_the_budgets_of_memory(three: Cluster) -> None:
