@@ -39,7 +39,7 @@ STEPS: dict[str, tuple[object, str, Callable[..., object]]] = {
             last and last[1] < splits._folders.made[group].hash_slot_count and splits._last[group].is_handing_over
         ),
     ),
-    "one file is linked": (checkpoint, "link_or_copy", lambda _files, _source, target, *_: "leaving" not in target),
+    "one file is linked": (checkpoint, "_try_link", lambda _files, _source, target, *_: "leaving" not in target),
     "the new replica is noted": (Folders, "note", lambda _folders, group, *_: group % 8),
     "the trees are dropped": (Background, "drop", lambda *_: True),
 }
