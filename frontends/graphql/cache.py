@@ -57,28 +57,28 @@ class CachedSchema:
 
     def _forget_documents(self) -> None:
         self.schema.cached_bytes = 0
-        self._texts: Bounded[str, dict[str, Operation]] = Bounded(CACHED_TEXTS)
+        self.documents: Bounded[str, dict[str, Operation]] = Bounded(CACHED_TEXTS)
         self._lifter = DocumentLifter(self.schema)
         # the requests of lifted queries without variables, by text and name of the operation
         self.requests: Bounded[tuple[str, str | None], tuple[Operation, Request]] = Bounded(CACHED_TEXTS)
 
     def operations(self, text: str) -> dict[str, Operation]:
         """Raises RequestError if the text is no valid document."""
-        parsed = self._texts.get(text)
+        parsed = self.documents.get(text)
         if parsed is None:
             parsed = read_operations(self.schema, text)
             if len(text) <= CACHED_CHARACTERS:
-                self._texts.put(text, parsed)
+                self.documents.put(text, parsed)
         return parsed
 
     def lifted(self, text: str) -> LiftedDocument | None:
         """The operations of all documents that differ only in their values; None: the text has to be parsed as it
         is."""
-        return None if text in self._texts else self._lifter.lift(text)
+        return None if text in self.documents else self._lifter.lift(text)
 
     def parsed(self, text: str) -> LiftedDocument | None:
         """The operations of a text, if they are to be had without parsing."""
-        operations = self._texts.get(text)
+        operations = self.documents.get(text)
         return self._lifter.lift(text, may_parse=False) if operations is None else LiftedDocument(operations, {})
 
     def read_any(self, path: tuple[str, ...]) -> None:

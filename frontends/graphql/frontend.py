@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 import msgspec
 from graphql import GraphQLError, GraphQLFormattedError
@@ -312,8 +312,9 @@ class GraphqlSession:
             return None
         try:
             document = self._cache.text_of(text, extensions, self.limits, self.stored, may_parse=False)
-            request = _known_mutation(cached, document, variables or {}, operation_name)
-            return request and hash_slot_of(self.session, request, cached.schema.catalog, engine.shared(FunctionBodies))
+            if (request := _known_mutation(cached, document, variables or {}, operation_name)) is None:
+                return None
+            return hash_slot_of(self.session, request, cached.schema.catalog, engine.shared(FunctionBodies))
         except (GraphQLError, PhantomError, RecursionError):  # its run reports it
             return None
 
@@ -326,29 +327,33 @@ class GraphqlSession:
         may_change: bool,
     ) -> GraphqlResult | GraphqlSubscription:
         given: object = variables  # a client of the protocol may send anything
-        if given and not isinstance(given, Mapping):
+        if given and type(given) is not dict and not isinstance(given, Mapping):
             return _refused(f"The variables must be a map by name, not {type(given).__name__}.", BAD_USER_INPUT)
         is_new, cached = False, None
         while True:
             try:
-                variables = cast("Mapping[str, Any]", own_values(variables)) if variables else variables
-                cached = self._cache.of(self.session, self.limits, is_new=is_new)
+                variables = own_values(variables) if variables else {}  # type: ignore[assignment]
+                assert variables is not None
+                limits = self.limits
+                cached = self._cache.of(self.session, limits, is_new=is_new)
                 cached.make_room()
-                if text is not None and RUN.get(None) is not None:  # from a field's code, so it need not be stored
-                    document = text
+                if text is not None and (not (extensions or limits.persisted_only) or RUN.get(None) is not None):
+                    document = text  # that of a field's code need not be stored
                 else:
-                    document = self._cache.text_of(text, extensions, self.limits, self.stored)
-                lifted = _lift(cached, document, variables or {}, operation_name) if self._lifts else None
-                if lifted is not None and (may_change or not lifted[0].is_mutation):
-                    return _with_locations(self._run(cached, *lifted), document)
-                operation = select_operation(cached.operations(document), operation_name)
+                    document = self._cache.text_of(text, extensions, limits, self.stored)
+                if (operations := cached.documents.get(document)) is None:
+                    lifted = _lift(cached, document, variables, operation_name) if self._lifts else None
+                    if lifted is not None and (may_change or not lifted[0].is_mutation):
+                        return self._run(cached, *lifted, document)
+                    operations = cached.operations(document)
+                operation = select_operation(operations, operation_name)
                 if operation.introspects and not is_new:  # it may read no row, and so never notice
                     raise StalePlan
                 if operation.is_subscription:
-                    return self._subscribe(document, operation_name, variables or {})
+                    return self._subscribe(document, operation_name, variables)
                 if operation.is_mutation and not may_change:
                     return _refused("A mutation cannot be sent this way.", MUTATION_REFUSED)
-                return self._run(cached, operation, operation.request(variables or {}))
+                return self._run(cached, operation, operation.request(variables))
             except StalePlan:
                 is_new = True
             except FieldMismatch as error:
@@ -397,12 +402,16 @@ class GraphqlSession:
             )
         return subscription.list_as(own.session, self.session, text)
 
-    def _run(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
-        if operation.is_mutation:
-            try:
-                return self._values(cached, operation, request, partial(_committed_response, request.compiled))
-            except _MutationFailed as failed:
-                return failed.response
+    def _run(self, cached: CachedSchema, operation: Operation, request: Request, lifted: str = "") -> GraphqlResult:
+        """`lifted`: the text whose constants have become variables of the request."""
+        if not operation.is_mutation:
+            return _with_locations(self._query(cached, operation, request), lifted)
+        try:
+            return self._values(cached, operation, request, partial(_committed_response, request.compiled, lifted))
+        except _MutationFailed as failed:
+            return _with_locations(failed.response, lifted)
+
+    def _query(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
         if operation.is_explained:
             return self._explain(cached, operation, request)
         if request.compiled.routine is not None:  # computed fields run their statements while the response is written
@@ -453,6 +462,8 @@ class GraphqlSession:
             session.backend.require_alive()
 
         routine, writes = request.compiled.routine, operation.is_mutation
+        # The response is stored with the commit, so that a client which has lost its server gets it all the same.
+        commits = session.transaction_state.rows is None and (writes or routine is not None)
 
         def work(rows: RowTransaction) -> T:
             if session.permanent_catalog(rows).version != cached.schema.catalog.version:
@@ -461,7 +472,10 @@ class GraphqlSession:
                 if isinstance(field, CompiledField):  # the others lock what they run
                     rows.use_tables(field.tables)
             run = Run(session, rows, request.parameters, request.variables)
-            return run_fields(run) if routine is None else _as_routine(run, run_fields, writes=writes)
+            result = run_fields(run) if routine is None else _as_routine(run, run_fields, writes=writes)
+            if commits and isinstance(result, GraphqlResult):
+                session.known_answer = result.json
+            return result
 
         def run_fields(run: Run) -> T:
             values = []
@@ -483,23 +497,17 @@ class GraphqlSession:
         if not fields:
             return use([])
         whole = partial(session.run_statement, work, writes=writes, uses_rows=routine is None or not writes)
-        if routine is not None and session.transaction_state.rows is None:
-            return self._in_time(partial(self._until_committed, whole, routine))
-        return self._in_time(whole)
-
-    def _until_committed(self, work: Callable[[], T], routine: Callable[..., object]) -> T:
-        """The response is stored with the commit, so that a client which has lost its server gets it all the same."""
-        session = self.session
-
-        def attempt() -> T:
-            result = work()
-            session.known_answer = result.json if isinstance(result, GraphqlResult) else None
-            return result
-
+        settings, most = session.settings, cached.schema.limits.timeout_s
+        before = settings.statement_timeout_s
+        if most is not None and (before is None or most < before):
+            settings.statement_timeout_s = most
         try:
-            return run_until_committed(session, attempt, routine)
+            return run_until_committed(session, whole, routine) if commits and routine is not None else whole()
         finally:
-            session.known_answer = None
+            if settings.statement_timeout_s != before:
+                settings.statement_timeout_s = before
+            if commits:
+                session.known_answer = None
 
     def _counter_of(self, operation: Operation) -> RunCounter | None:
         """The texts that share an operation differ in their constants, which no other session may see."""
@@ -519,16 +527,6 @@ class GraphqlSession:
         ):
             return "sql_context"
         return read_directly(session, compiled.fields, request.parameters, cached.schema.catalog)
-
-    def _in_time(self, call: Callable[[], T]) -> T:
-        session, most = self.session, self.limits.timeout_s
-        before = session.settings.statement_timeout_s
-        if most is not None and (before is None or most < before):
-            session.settings.statement_timeout_s = most
-        try:
-            return call()
-        finally:
-            session.settings.statement_timeout_s = before
 
 
 def _as_routine(run: Run, run_fields: Callable[[Run], T], *, writes: bool) -> T:
@@ -618,8 +616,8 @@ class _Data(msgspec.Struct):
 
 
 def _with_locations(result: GraphqlResult, text: str) -> GraphqlResult:
-    """The result of a lifted document, with the locations of its errors in the original text."""
-    if not result.errors:
+    """The result of a lifted document, with the locations of its errors in the original `text`, if there is one."""
+    if not (text and result.errors):
         return result
     return _response(_data_of(result), with_locations(result.errors, text), result.extensions)
 
@@ -637,14 +635,15 @@ class _MutationFailed(Exception):
         self.response = _response(b"null", errors)
 
 
-def _committed_response(compiled: CompiledOperation, values: list[object]) -> GraphqlResult:
+def _committed_response(compiled: CompiledOperation, lifted: str, values: list[object]) -> GraphqlResult:
     """The response of a mutation, written before the commit. Raises _MutationFailed if an error in the selected fields
     has made a root field null, which would say that it did not happen."""
     response = _response_of(compiled, values)
-    data = response.data if response.errors else {}
-    if data is None or any(data[error["path"][0]] is None for error in response.errors or ()):
-        raise _MutationFailed(response.errors or [])
-    return response
+    if not response.errors:
+        return response
+    if (data := response.data) is None or any(data[error["path"][0]] is None for error in response.errors):
+        raise _MutationFailed(response.errors)
+    return _with_locations(response, lifted)
 
 
 def _unchanged(values: list[object]) -> list[Any]:
@@ -675,8 +674,10 @@ def _failing(compiled: CompiledOperation, values: list[object]) -> ObjectShape:
 def _response_of(compiled: CompiledOperation, values: list[Any]) -> GraphqlResult:
     """The response for the value, or error, of each field."""
     shape = compiled.shape
-    if any(isinstance(value, Exception) for value in values):
-        shape = _failing(compiled, values)
+    for value in values:
+        if isinstance(value, Exception):
+            shape = _failing(compiled, values)
+            break
     data, errors = json_writer.write(shape, tuple(values))
     if not errors:
         return GraphqlResult(b'{"data":' + data + b"}")

@@ -13,8 +13,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Mapping
-from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
 from graphql import (
     ArgumentNode,
@@ -40,12 +39,14 @@ from graphql import (
     validate,
     visit,
 )
+from msgspec import Struct
 
 from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.brief import FIELDS_MAX
+from phantomdb.frontends.graphql.coercion import NO_VARIABLES, variables_reader
 from phantomdb.frontends.graphql.errors import (
     BAD_USER_INPUT,
     DOCUMENT_TOO_LARGE,
@@ -60,13 +61,14 @@ from phantomdb.frontends.graphql.fields.connections import PAGE_ARGUMENTS
 from phantomdb.frontends.graphql.fields.mutations import WRITTEN_ARGUMENTS, MutationField
 from phantomdb.frontends.graphql.fields.resolvers import ComputedField, ResolverField
 from phantomdb.frontends.graphql.introspection import ROOTS, introspect
-from phantomdb.frontends.graphql.library import RULES, VariableValues, get_variable_values, without_suggestions
+from phantomdb.frontends.graphql.library import RULES, VariableValues, without_suggestions
 from phantomdb.frontends.graphql.limits import Meter
 from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD, WHOLE_ROW, CompiledField, Compiler
-from phantomdb.frontends.graphql.planning.slots import with_slots
+from phantomdb.frontends.graphql.planning.conditions import Slot
+from phantomdb.frontends.graphql.planning.slots import is_one_slot, with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.enums import lenient
-from phantomdb.frontends.graphql.schema.floats import FiniteFloatsRule, with_floats
+from phantomdb.frontends.graphql.schema.floats import FiniteFloatsRule
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
@@ -94,15 +96,12 @@ class CompiledOperation:
         self.routes: dict[str, tuple[Route | None, float]] = {}  # of its calls, by field, and until when (routes.py)
 
 
-class Request(NamedTuple):
+class Request(Struct):
     """A compiled operation, the parameters of its plans, and the variables of the request."""
 
     compiled: CompiledOperation
     parameters: list[Any]
     variables: VariableValues
-
-
-_NO_VARIABLES = VariableValues({}, {})
 
 
 class Operation:
@@ -118,21 +117,17 @@ class Operation:
         )
         if self.introspects and not schema.limits.introspection:
             raise RequestError([GraphQLError("Introspection is switched off here.")], INTROSPECTION_DISABLED)
-        self._by_value, self._written = uses(schema, nodes)
+        self.is_explained = any(node.name.value == EXPLAIN.name for node in definition.directives or ())
+        self.is_mutation = definition.operation is OperationType.MUTATION
+        self.is_subscription = definition.operation is OperationType.SUBSCRIPTION
+        declared = definition.variable_definitions or ()
+        self._types = {node.variable.name.value: type_from_ast(schema.graphql, node.type) for node in declared}
+        self._read_variables = variables_reader(schema, declared, self._types)
+        by_value, self._written = uses(schema, nodes)
+        self._by_value = self._types.keys() if self.introspects else by_value
+        self._plain = {name for name, type_ in self._types.items() if is_one_slot(type_)}.difference(self._by_value)
         self._compiled: Bounded[Hashable, CompiledOperation] = Bounded(CACHED_STRUCTURES)
         self.counter: RunCounter | None = None  # of its runs on the fast path
-
-    @property
-    def is_explained(self) -> bool:
-        return any(node.name.value == EXPLAIN.name for node in self.definition.directives or ())
-
-    @property
-    def is_mutation(self) -> bool:
-        return self.definition.operation is OperationType.MUTATION
-
-    @property
-    def is_subscription(self) -> bool:
-        return self.definition.operation is OperationType.SUBSCRIPTION
 
     @property
     def root_type(self) -> GraphQLObjectType:
@@ -150,47 +145,45 @@ class Operation:
 
     def request(self, inputs: Mapping[str, object]) -> Request:
         """The request for these variables. Raises RequestError if they do not match their definitions in the text."""
-        variables, slotted, structure, parameters = self.variables(inputs)
-        structure = structure, len(self.schema.untyped)
+        variables = self._read_variables(inputs) if self._types else NO_VARIABLES
+        structure, parameters = self._structure(variables)
         compiled = self._compiled.get(structure)
         if compiled is None:
-            compiled = self._compiled.put(structure, self._compile(slotted, len(parameters), inputs))
+            slotted: dict[str, object] = {}
+            self._structure(variables, slotted)
+            compiled = self._compile(VariableValues(variables.sources, slotted), len(parameters), inputs)
+            self._compiled.put(structure, compiled)
         return Request(compiled, parameters, variables)
 
     def compiled_request(self, inputs: Mapping[str, object]) -> Request | None:
         """request(), or None if that would have to compile."""
-        variables, _, structure, parameters = self.variables(inputs)
-        compiled = self._compiled.get((structure, len(self.schema.untyped)))
+        variables = self._read_variables(inputs) if self._types else NO_VARIABLES
+        structure, parameters = self._structure(variables)
+        compiled = self._compiled.get(structure)
         return None if compiled is None else Request(compiled, parameters, variables)
 
-    def variables(self, inputs: Mapping[str, object]) -> tuple[VariableValues, VariableValues, Hashable, list[Any]]:
-        """Coerces the inputs. Returns the variables, the variables with Slots in place of values, their structure, and
-        the parameters. May raise RequestError."""
-        if not self.definition.variable_definitions:
-            return _NO_VARIABLES, _NO_VARIABLES, (), []
-        schema, definitions = self.schema.graphql, self.definition.variable_definitions
-        types = {node.variable.name.value: type_from_ast(schema, node.type) for node in definitions}
-        values = get_variable_values(schema, definitions, dict(inputs), 10)
-        if isinstance(values, list):  # a Decimal for a Float is too rare to look for it in every request
-            with suppress(RecursionError):
-                rounded = {name: with_floats(value, types.get(name)) for name, value in inputs.items()}
-                values = get_variable_values(schema, definitions, rounded, 10)
-        if isinstance(values, list):
-            raise RequestError(
-                values if self.schema.limits.introspection else without_suggestions(values), BAD_USER_INPUT
-            )
+    def _structure(
+        self, variables: VariableValues, slotted: dict[str, object] | None = None
+    ) -> tuple[Hashable, list[Any]]:
+        """Returns the key of the plans, and their parameters. `slotted` gets the variables with Slots in place of
+        values, which only a compiler needs."""
         parameters: list[object] = []
-        slotted, structure = {}, []
-        for name, value in values.coerced.items():
-            own: object = True
+        structure: list[object] = [len(self.schema.untyped)]
+        for name, value in variables.coerced.items():
             if name in self._written:
-                slotted[name] = value
-            elif self.introspects or name in self._by_value:
-                slotted[name], own = value, repr(value)
+                structure.append(name)
+            elif name in self._plain and value is not None:
+                structure.append(name)
+                parameters.append(value)
+                value = None if slotted is None else Slot(len(parameters) - 1)
+            elif name in self._by_value:
+                structure.append((name, repr(value)))
             else:
-                slotted[name], own = with_slots(value, types[name], parameters)
-            structure.append((name, own))
-        return values, VariableValues(values.sources, slotted), tuple(structure), parameters
+                value, own = with_slots(value, self._types[name], parameters)
+                structure.append((name, own))
+            if slotted is not None:
+                slotted[name] = value
+        return tuple(structure), parameters
 
     def _compile(
         self, slotted: VariableValues, parameter_count: int, inputs: Mapping[str, object]

@@ -37,12 +37,13 @@ from phantomdb.core._ext.wire.json_writer import JsonShape, ValueShape
 from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BYTES, array
+from phantomdb.frontends.graphql.coercion import ArgumentsReader, arguments_reader
 from phantomdb.frontends.graphql.fields.basic import key_test, require_conditions, where
 from phantomdb.frontends.graphql.fields.combinations import changes_of
 from phantomdb.frontends.graphql.fields.counts import COUNT_TYPE, count_shape
 from phantomdb.frontends.graphql.fields.statements import Statements, view_mutation
 from phantomdb.frontends.graphql.fields.writing import MutationWriter
-from phantomdb.frontends.graphql.library import VariableValues, argument, get_argument_values
+from phantomdb.frontends.graphql.library import VariableValues, argument
 from phantomdb.frontends.graphql.limits import WRITE_FEWER
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
@@ -175,6 +176,7 @@ class CompiledMutation(Struct, frozen=True):
     is_nullable: bool
     schema_field: MutationField
     schema: SchemaBase
+    arguments: ArgumentsReader
     target: plan.Query | None
     returned: plan.Query | None
     statements: Statements | None = None  # of a counted update or deletion
@@ -185,11 +187,6 @@ class CompiledMutation(Struct, frozen=True):
         return self.schema_field.verb == "delete" or (
             bool(entity.updated) and entity.relations.keys().isdisjoint(arguments.get("set") or ())
         )
-
-    def arguments(self, variables: VariableValues) -> Arguments:
-        mutation_type = self.schema.graphql.mutation_type
-        assert mutation_type is not None
-        return get_argument_values(mutation_type.fields[self.nodes[0].name.value], self.nodes[0], variables)
 
     def run(self, run: Run) -> Any:
         session, arguments = run.session, self.arguments(run.variables)
@@ -242,16 +239,17 @@ class MutationField(SchemaField, Struct, frozen=True):
         target = returned = None
         mutation_type = schema.graphql.mutation_type
         assert mutation_type is not None
-        taken = mutation_type.fields[nodes[0].name.value].args
+        definition = mutation_type.fields[nodes[0].name.value]
+        taken, read = definition.args, arguments_reader(definition, nodes[0])
         for node in nodes[0].arguments or ():
             is_key = self.key is not None and node.name.value not in WRITTEN_ARGUMENTS
             _require_variables(node.value, taken[node.name.value].type, compiler.variables, is_key)
         if "where" in arguments:
             require_conditions(self.entity, arguments["where"], schema)
         if self.entity.is_view:
-            return view_mutation(compiler, name, nodes, self.entity, self.verb, shape)
+            return view_mutation(compiler, name, nodes, self.entity, self.verb, shape, read)
         if not self.entity.row_key:
-            return CompiledMutation(name, nodes, ValueShape(json_writer.INTEGER), False, self, schema, None, None)
+            return CompiledMutation(name, nodes, ValueShape(json_writer.INTEGER), False, self, schema, read, None, None)
         type_ = schema.object_type(self.entity)
         if self.verb in ("update", "delete"):
             rows = Selection(RowSource(compiler, self.entity))
@@ -277,6 +275,7 @@ class MutationField(SchemaField, Struct, frozen=True):
             self.key is not None,
             self,
             schema,
+            read,
             target,
             returned,
             Statements(schema, self.entity, self.verb, False)

@@ -32,7 +32,8 @@ from phantomdb.core.python_functions.context import Context, call_with_context
 from phantomdb.core.python_functions.results import require_finished
 from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role, role_named
 from phantomdb.core.values.outputs import python_rows
-from phantomdb.frontends.graphql.library import argument, get_argument_values
+from phantomdb.frontends.graphql.coercion import ArgumentsReader, arguments_reader
+from phantomdb.frontends.graphql.library import argument
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
@@ -130,7 +131,8 @@ class Resolver(Struct, frozen=True):
 
             def with_context(context: Context) -> object:
                 if position is None:
-                    return self.function(*values, **keywords, **{name: context})
+                    keywords[name] = context
+                    return self.function(*values, **keywords)
                 return self.function(*values[:position], context, *values[position:], **keywords)
 
             returned = call_with_context(run.session, with_context, may_write=self.owner == "Mutation")
@@ -214,12 +216,12 @@ class CompiledResolver(Struct, frozen=True):
     shape: JsonShape
     is_nullable: bool
     resolver: Resolver
-    definition: GraphQLField
+    arguments: ArgumentsReader
     output: types.Output
     query: None = None
 
     def run(self, run: Run) -> object:
-        result = self.resolver.call(run, [], get_argument_values(self.definition, self.nodes[0], run.variables))
+        result = self.resolver.call(run, [], self.arguments(run.variables))
         if run.session.cancellation is not None:  # the function may have taken longer than the request may
             run.session.cancellation.check()
         return self.output.prepare(result, run)
@@ -236,4 +238,5 @@ class ResolverField(SchemaField, Struct, frozen=True):
         resolver = self.resolver
         compiler.routine = compiler.routine or resolver.function
         output, is_nullable = resolver.result.output(compiler, nodes), resolver.result.type.is_nullable
-        return CompiledResolver(name, nodes, output.shape, is_nullable, resolver, definition, output)
+        read = arguments_reader(definition, nodes[0])
+        return CompiledResolver(name, nodes, output.shape, is_nullable, resolver, read, output)

@@ -25,10 +25,11 @@ from phantomdb.core.plans.builder import Builder
 from phantomdb.core.query.result import Result
 from phantomdb.core.values import Composite, composed
 from phantomdb.core.values.casts import record_of
+from phantomdb.frontends.graphql.coercion import ArgumentsReader
 from phantomdb.frontends.graphql.fields.basic import where
 from phantomdb.frontends.graphql.fields.combinations import changes_of, combinations_of
 from phantomdb.frontends.graphql.fields.writing import name_column, require_room, values_of
-from phantomdb.frontends.graphql.library import VariableValues, get_argument_values
+from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import WRITE_FEWER, Meter
 from phantomdb.frontends.graphql.planning.calls import ReturnedSource
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource, Run, Selection
@@ -41,19 +42,29 @@ _ASSIGNED = {"inc": "{0} + {1}", "merge": "coalesce({0}::jsonb || {1}::jsonb, {1
 
 
 def view_mutation(
-    compiler: Compiler, name: str, nodes: Sequence[FieldNode], entity: Entity, verb: str, count: JsonShape | None
+    compiler: Compiler,
+    name: str,
+    nodes: Sequence[FieldNode],
+    entity: Entity,
+    verb: str,
+    count: JsonShape | None,
+    arguments: ArgumentsReader,
 ) -> CompiledViewMutation:
     """`count`: the shape of a field that only counts its rows."""
     schema, composite = compiler.schema, compiler.schema.catalog.composite(entity.relation.id)
     assert composite is not None
     if count is not None:
-        return CompiledViewMutation(name, nodes, count, Statements(schema, entity, verb, False), composite, None)
+        return CompiledViewMutation(
+            name, nodes, count, arguments, Statements(schema, entity, verb, False), composite, None
+        )
     rows = Selection(ReturnedSource(compiler, entity, composed(composite)))
     shape = compiler.list_shape(
         compiler.object(rows, rows.source, schema.object_type(entity), nodes), advice=WRITE_FEWER
     )
     returned = rows.query(rows.node(None, list(map(plan.SortKey, rows.source.row_key())), None, None))
-    return CompiledViewMutation(name, nodes, shape, Statements(schema, entity, verb, True), composite, returned)
+    return CompiledViewMutation(
+        name, nodes, shape, arguments, Statements(schema, entity, verb, True), composite, returned
+    )
 
 
 class CompiledViewMutation(Struct, frozen=True):
@@ -62,16 +73,14 @@ class CompiledViewMutation(Struct, frozen=True):
     name: str
     nodes: Sequence[FieldNode]
     shape: JsonShape
+    arguments: ArgumentsReader
     statements: Statements
     composite: Composite
     returned: plan.Query | None
     is_nullable: bool = False
 
     def run(self, run: Run) -> Any:
-        mutation_type = self.statements.schema.graphql.mutation_type
-        assert mutation_type is not None
-        arguments = get_argument_values(mutation_type.fields[self.nodes[0].name.value], self.nodes[0], run.variables)
-        results = self.statements.run(run, arguments)
+        results = self.statements.run(run, self.arguments(run.variables))
         if self.returned is None:
             return (sum(result.row_count for result in results),)
         rows = [record_of(row, self.composite) for result in results for row in result.fetchall()]

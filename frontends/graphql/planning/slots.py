@@ -33,6 +33,9 @@ from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.values import ANY, Type
 from phantomdb.frontends.graphql.planning.conditions import Slot
 from phantomdb.frontends.graphql.schema.enums import Labels
+from phantomdb.frontends.graphql.schema.scalars import ALL_SCALARS
+
+_PLAIN_SCALARS = frozenset(scalar.graphql for scalar in ALL_SCALARS)
 
 
 class PackedValues(Struct, frozen=True):
@@ -70,6 +73,12 @@ def unpack(text: Any, name: str) -> PackedValues:
 def node_id(text: str) -> PackedValues:
     """The id of a row; the tag is the name of the row's type. Raises GraphQLError."""
     return unpack(text, "the id of a node")
+
+
+def is_one_slot(type_: Any) -> bool:
+    """Whether with_slots() makes one Slot of any value of this type except null."""
+    named = get_named_type(type_)
+    return isinstance(named, Labels) or named in _PLAIN_SCALARS
 
 
 def with_slots(value: Any, type_: Any, parameters: list[Any]) -> tuple[Any, Any]:

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
 from graphql import GraphQLError
+from msgspec import Struct
 
 from phantomdb.core.python_functions.results import Problem, Unfit, unshared
 from phantomdb.core.values import JSON_NULL
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from phantomdb.core.python_functions.validation import Validator
 
 
-class Argument(NamedTuple):
+class Argument(Struct, frozen=True):
     """`shown`: the default that the schema has, or None. `fills_default`: the default in Python's signature is a
     `Field()`, which the function must not get."""
 
@@ -31,14 +32,14 @@ def keywords_of(arguments: Mapping[str, Argument], given: Mapping[str, object]) 
     """The arguments by their names in Python. Raises a GraphQLError that names each field which does not fit."""
     keywords: dict[str, object] = {}
     problems: list[Problem] = []
-    for name, (member, validator, _, fills_default) in arguments.items():
-        value = given.get(name)
+    for name, argument in arguments.items():
+        member, validator, value = argument.member, argument.validator, given.get(name)
         if value is None and member.has_default and not (member.type.is_nullable and name in given):
-            if fills_default:
+            if argument.fills_default:
                 keywords[member.name] = validator.default()
             continue
         try:
-            keywords[member.name] = validator.valid(member.type.read(value))
+            keywords[member.name] = validator.valid(value if member.type.is_plain else member.type.read(value))
         except Unfit as unfit:
             problems += [one._replace(path=(name, *_in_graphql(member.type, one.path))) for one in unfit.problems]
     if problems:

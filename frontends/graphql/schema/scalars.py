@@ -346,6 +346,8 @@ def _coercer(scalar: Scalar) -> Callable[[object], object]:
     classes = _CLASSES.get(kind, ())
 
     def coerce(value: object) -> object:
+        if type(value) in classes:
+            return value
         if value is None or value is JSON_NULL:
             return None
         if kind is Kind.OBJECT_ID and type(value).__name__ == "ObjectId":
