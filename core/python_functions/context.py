@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property, partial
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 P = ParamSpec("P")
+PIPELINED_S = 0.02  # of attempts without locks
 Row: TypeAlias = Mapping[str, Any]  # values by the names of their columns
 Parameters: TypeAlias = Sequence[object] | Mapping[str, object]
 
@@ -116,11 +118,14 @@ def call_with_context(session: Session, function: Callable[[Context], T], *, may
 def run_until_committed(session: Session, work: Callable[[], T], turn: Callable[..., object]) -> T:
     """Calls `work` in a new transaction of the session, commits, and starts again after a conflict. As in
     Database.run(), later attempts with the same `turn` wait for each other, and others cannot change what they have
-    read. So slow code is neither starved by quick writers nor repeated once for each rival."""
+    read. So slow code is neither starved by quick writers nor repeated once for each rival.
+
+    Quick code in a pipeline first tries again without that, since its locks would stall all that follow it."""
+    began_s = time.monotonic()
 
     def begin() -> None:
         session.begin(is_optimistic=True)
-        if attempts.count:
+        if attempts.count and (session.pipeline is None or time.monotonic() - began_s > PIPELINED_S):
             session.transaction_state.current()[0]._begin_holding(turn)
 
     def to_commit() -> T:

@@ -180,6 +180,10 @@ class GraphqlSession:
         else:
             self._limits = limits
 
+    def reset(self) -> None:
+        """Returns to the limits and the stored operations of the database, for Session.reset()."""
+        self._limits = self._stored = None
+
     def restrict(self, limits: Limits) -> None:
         """Gives this session a server's limits. Those that the program has set for the database still hold."""
         self._limits = limits if self._cache.limits is None else stricter(limits, self._cache.limits)

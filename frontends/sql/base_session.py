@@ -88,6 +88,11 @@ class BaseSqlSession(ABC):
         self._fast: FastStatements = Bounded(0)
         self._orders = self._plans.orders
 
+    def reset(self) -> None:
+        """Forgets PREPARE and setseed(), for Session.reset()."""
+        self.prepared.clear()
+        self.session.configuration, self.configuration.chance = self.configuration, None
+
     # ---------------------------------------------------------------- running
 
     @abstractmethod

@@ -1,51 +1,46 @@
-"""The way from a request to the data: a turn, a thread of the pool, and a session of the core.
+"""The way from an HTTP request to the data: admission, a thread, and a session of the core (requests/).
 
-    event loop    run(request, work) -----.                                        .----> the answer, or the error
-                                          | waits for its turn, or gets 503        |
-    pool                                  '--> work(session): statements run ------'
+    event loop    run(request, work) --+-- brief and without effect: here and now ------------+--> the answer
+                                       +-- one transaction: in turn with the other short ones -+
+                                       '-- waits for a turn, or gets 503: a thread of its own -'
                                                     ^
     event loop    time is over, or the client has left: the statement is cancelled
 
-`work` takes a core session: a new one for this request, or that of the transaction which the request names. Every
-language is reached through it: `session.frontend("sql")`. Work that produces a series of items is a Flow.
+`work` takes a core session: a borrowed one, or that of the transaction which the request names. Every language is
+reached through it: `session.frontend("sql")`. Work that produces a series of items is a Flow.
 A route with a body calls admit() before it reads the body, and decoded() after.
 """
 
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures.thread
 import threading
 import time
-from collections.abc import Callable, Coroutine, Iterable, Iterator
+from collections.abc import Callable, Coroutine, Hashable, Iterable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager, suppress
-from contextvars import ContextVar
+from contextlib import closing, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from starlette.requests import HTTPConnection, Request
 
-from phantomdb.core import context
-from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
 from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
-from phantomdb.core.frontends import frontend
 from phantomdb.core.python_functions.context import Context, call_with_context
-from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
-from phantomdb.core.support.budgets import Budget, run_within
+from phantomdb.core.support.budgets import Budget
 from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.budgets import run_budgeted
-from phantomdb.server.admission.quotas import Capacity, Place, Quota
+from phantomdb.server.admission.quotas import Capacity, Quota
 from phantomdb.server.admission.turns import Turn
 from phantomdb.server.apps import login_hook_of
-from phantomdb.server.callers import ADDRESS, TRACE_PARENT, Callers
-from phantomdb.server.cluster.request_term import OnlyReads, in_term, truthful
+from phantomdb.server.callers import Callers
 from phantomdb.server.failures import Forbidden
-from phantomdb.server.routes.databases import TARGET
+from phantomdb.server.node.workers import Workers
+from phantomdb.server.requests.execution import Execution, SerialRun, SessionFunction
+from phantomdb.server.requests.serial import PATIENCE_S, SerialExecutor, SlowKinds
+from phantomdb.server.requests.sessions import SessionPool
 from phantomdb.server.routes.declared import route_of
 from phantomdb.server.routes.leases import Lease, Leases
 from phantomdb.server.users.allowances import Allowance, Allowances
@@ -59,32 +54,25 @@ if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
-    from phantomdb.frontends.graphql.frontend import GraphqlSession
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.cluster.view import Host
+    from phantomdb.server.requests.flows import Flow
 
 T = TypeVar("T")
-SessionFunction = Callable[["Session"], T]
 Left = Callable[[], Coroutine[Any, Any, None]]  # returns when the client is gone
 THREADS_MAX = 1_000_000  # each request may need one to wait in; turns limit those that run
-PATIENCE_S = 0.05  # after this, start watching whether the client is still there
 GRACE_S = 1.0  # for a cancelled statement to stop; some calls cannot be interrupted
 SMALL_BODY_BYTES = 16 << 10  # is decoded in less time than it takes to hand it to a thread and back
-LOOK_S = 1.0  # between checks whether the event loop has ended
-# Set for a request that a follower may answer; otherwise None.
-MAX_STALENESS_S: ContextVar[float | None] = ContextVar("max_staleness_s", default=None)
-# Set for a request that a node of a cluster answers. At the leader it runs in this term or not at all.
-TERM: ContextVar[Term | None] = ContextVar("term", default=None)
 
 
-async def _never() -> None:
+async def never() -> None:
     """The `left` of a client whose leaving is noticed elsewhere."""
     await asyncio.Event().wait()
 
 
-def _nothing() -> None:
+def nothing() -> None:
     pass
 
 
@@ -105,6 +93,9 @@ class Service:
             self._traces = provider_for(self.options.traces)
             database.trace(self._traces)
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-request")
+        self.sessions, self._queued_max = SessionPool(database), self.limits.queue + self.limits.turns.limit
+        self._slice_threads, self._slow = Workers("phantomdb-request"), SlowKinds()
+        self._of_loop = threading.local()  # its SerialExecutor; a test client has a loop for each request
         hook = login_hook_of(database)
         self.login = hook and Login(hook, self._with_context, self.limits.request_timeout_s)
         self.callers = Callers(admission, self.pool, database.queries.tables.catalogs, self.login)
@@ -144,11 +135,6 @@ class Service:
             reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s, in_transaction=in_transaction
         )
 
-    def graphql(self, session: Session) -> GraphqlSession:
-        """What runs a GraphQL request of this session."""
-        graphql: GraphqlSession = frontend("graphql").session(session)
-        return graphql
-
     def _with_context(self, function: Callable[[Context], T]) -> T:
         """For the login hook: the admin's transaction that only reads, which a follower can run too."""
         self.require(reads_anywhere=True)
@@ -179,7 +165,7 @@ class Service:
     def hold(self, caller: Caller, what: str, most: int) -> Callable[[], None]:
         """Counts one of the things that a user may have `most` of, until the result is called. Raises RateLimited."""
         allowance = self.allowance(caller)
-        return _nothing if allowance is None else allowance.hold(what, most)
+        return nothing if allowance is None else allowance.hold(what, most)
 
     def memory_bytes(self, caller: Caller) -> int | None:
         """The memory that one request of the caller may take; None: any."""
@@ -231,7 +217,7 @@ class Service:
         admitted = open_ticket()
         ticket = admitted or await self.ticket(caller)
         if ticket is None:
-            return await self.take_turn(caller, cancellation, may_hold_locks), _nothing
+            return await self.take_turn(caller, cancellation, may_hold_locks), nothing
         ticket.hold()
         if admitted is None:
             ticket.close()
@@ -256,7 +242,7 @@ class Service:
         future = loop.run_in_executor(self.pool, work)
         future.add_done_callback(lambda _: turn.end())
         future.add_done_callback(lambda _: account())
-        return await self.result_of(future, cancellation, _never, self.timeout_s(caller), may_write=False)
+        return await self.result_of(future, cancellation, never, self.timeout_s(caller), may_write=False)
 
     async def run(
         self,
@@ -265,41 +251,53 @@ class Service:
         limit_s: float | None = None,
         *,
         at_once: SessionFunction[T | None] | None = None,
+        kind: Hashable = None,
     ) -> T:
         """Run work(session) in a thread, for the caller of a request whose body has been read. `limit_s` overrides the
         request timeout. Raises the errors of `work`, Unauthorized, Forbidden, Overloaded, StatementTimeout, and
         StatementCancelled if the client has left.
 
         `at_once` may be tried first, in the event loop and without a turn. It must be brief and have no effect, and
-        returns None to leave the request to `work`."""
+        returns None to leave the request to `work`. With a `kind`, the work is one transaction whose result is not
+        None, and runs in turn with others unless work of that kind has been slow."""
         caller = self.caller(request)
         lease = self.leases.named(request, caller)
-        return await self.run_for(caller, work, partial(left, request), lease, limit_s, at_once=at_once)
+        return await self.run_for(caller, work, partial(left, request), lease, limit_s, at_once=at_once, kind=kind)
 
     async def run_for(
         self,
         caller: Caller,
         work: SessionFunction[T],
-        left: Left = _never,
+        left: Left = never,
         lease: Lease | None = None,
         limit_s: float | None = None,
         *,
         needs_turn: bool = True,
         at_once: SessionFunction[T | None] | None = None,
+        kind: Hashable = None,
     ) -> T:
         """run() for a given caller, in the transaction of `lease` if there is one."""
         limit_s = self.time_left_s(caller) if limit_s is None else limit_s
-        cancellation = Cancellation()
-        request_session = RequestSession(self, caller, lease, cancellation)
-        if at_once is not None and (result := request_session.try_at_once(at_once)) is not None:
+        execution = Execution(self, caller, lease)
+        cancellation = execution.cancellation
+        if at_once is not None and (result := execution.try_at_once(at_once)) is not None:
             return result
+        if kind is not None and (job := self._submit(execution, work, kind, limit_s)) is not None:
+            try:
+                await job.woken
+            except BaseException:  # the server ends this task
+                cancellation.cancel()
+                raise
+            result = job.take_result() if job.is_delivered else await self._late_result(job, execution, left, limit_s)
+            if result is not None:
+                return result
         forget = self.callers.watch(caller, cancellation.cancel)
-        turn, account = None, _nothing
+        turn, account, cancellation.deadline = None, nothing, None
 
         def ended(_: object) -> None:
             forget()
             account()
-            request_session.leave()
+            execution.leave()
 
         try:
             if needs_turn:
@@ -308,9 +306,38 @@ class Service:
             ended(None)
             raise
         cancellation.deadline = time.monotonic() + limit_s
-        future = asyncio.get_running_loop().run_in_executor(self.pool, request_session.work, work, turn)
+        future = asyncio.get_running_loop().run_in_executor(self.pool, execution.run_with_turn, work, turn)
         future.add_done_callback(ended)
         return await self.result_of(future, cancellation, left, limit_s, may_write=not caller.is_reader)
+
+    def _submit(
+        self, execution: Execution, work: SessionFunction[T], kind: Hashable, limit_s: float
+    ) -> SerialRun[T] | None:
+        """Queues work that may run in turn with others. Work that must ask other nodes as it goes may not, nor that of
+        a transaction which others may be waiting for. Raises Overloaded and DatabaseClosed."""
+        host, store = self.host, self.database.store
+        if execution.lease is not None or store.is_attached or (execution.caller.user and execution.ticket is None):
+            return None
+        if host is not None and not host.may_read_first(execution.term):
+            return None
+        self.require_open()
+        loop, executor = asyncio.get_running_loop(), getattr(self._of_loop, "executor", None)
+        if executor is None or executor.loop is not loop:
+            executor = self._of_loop.executor = SerialExecutor(loop, self._slice_threads, self._slow)
+        if len(executor.queue) >= self._queued_max:
+            raise Overloaded
+        execution.cancellation.deadline = time.monotonic() + limit_s
+        is_confirmed = host is None or host.is_current(execution.term)
+        executor.submit(job := SerialRun(execution, work, kind, is_confirmed))
+        return job
+
+    async def _late_result(self, job: SerialRun[T], execution: Execution, left: Left, limit_s: float) -> T | None:
+        """Most jobs end before anything has to watch their time, their client and their key."""
+        caller, cancellation = execution.caller, execution.cancellation
+        future = job.outcome = asyncio.get_running_loop().create_future()
+        forget = self.callers.watch(caller, cancellation.cancel)
+        future.add_done_callback(lambda _: forget())
+        return await self.result_of(future, cancellation, left, limit_s, may_write=not caller.is_reader, is_late=True)
 
     async def run_here(self, caller: Caller, work: Callable[[], T]) -> T:
         """Run work() in a thread without a session, so that a follower can run it too. Raises Overloaded and the errors
@@ -350,19 +377,27 @@ class Service:
         return turn
 
     async def result_of(
-        self, future: asyncio.Future[T], cancellation: Cancellation, left: Left, limit_s: float, *, may_write: bool
+        self,
+        future: asyncio.Future[T],
+        cancellation: Cancellation,
+        left: Left,
+        limit_s: float,
+        *,
+        may_write: bool,
+        is_late: bool = False,
     ) -> T:
         """Wait for a thread's result. Its statement is cancelled when the time is over or the client leaves. If it
-        does not stop, work that `may_write` raises CommitUnknown."""
+        does not stop, work that `may_write` raises CommitUnknown. `is_late`: PATIENCE_S has passed already."""
         leaving: asyncio.Task[None] | None = None
-        is_late = False
+        is_over = False
         future.add_done_callback(_forget)  # it may fail after the wait has ended
         try:
-            await asyncio.wait((future,), timeout=min(PATIENCE_S, limit_s))
+            if not is_late:
+                await asyncio.wait((future,), timeout=min(PATIENCE_S, limit_s))
             if not future.done():
                 leaving = asyncio.create_task(left())
                 await asyncio.wait((future, leaving), timeout=limit_s - PATIENCE_S, return_when=asyncio.FIRST_COMPLETED)
-                is_late = not future.done() and not leaving.done()
+                is_over = not future.done() and not leaving.done()
         finally:  # also when the server ends this task
             if leaving is not None:
                 leaving.cancel()
@@ -375,7 +410,7 @@ class Service:
         try:
             return future.result()
         except StatementCancelled as error:
-            if is_late and type(error) is StatementCancelled:
+            if is_over and type(error) is StatementCancelled:
                 raise StatementTimeout(f"the request took longer than {round(limit_s, 1):g} s") from None
             raise
 
@@ -406,254 +441,13 @@ class Service:
         for cancellation in self.working.copy():
             cancellation.cancel()
         self.pool.shutdown()
+        self._slice_threads.close()
         if self.login is not None:
             self.login.close()
         for session in busy:
             session.close()
         if self._traces is not None:
             self._traces.shutdown()
-
-
-class RequestSession:
-    """The session of a request: a new one, or that of a lease, which the request holds until it ends."""
-
-    def __init__(self, service: Service, caller: Caller, lease: Lease | None, cancellation: Cancellation) -> None:
-        self._service, self._caller, self._lease = service, caller, lease
-        self._cancellation, self._address, self._trace_parent = cancellation, ADDRESS.get(), TRACE_PARENT.get()
-        self._max_staleness_s, self._term = MAX_STALENESS_S.get(), TERM.get()  # read in the request's task
-        self._schemas = None if caller.user is None else EXPOSURE.get().schemas
-        self._target, self._budget = TARGET.get(), service.budget(caller)
-        self._session: Session | None = None  # once it is made
-        if lease is not None:
-            service.leases.take(lease)
-            self._session = lease.session
-
-    def _own_session(self) -> Session:
-        caller = self._caller
-        if (session := self._session) is None:
-            claims = caller.claims if caller.user is None else caller.user.claims
-            session = self._session = self._service.database.session(
-                self._target.database, caller.name, caller.role, claims
-            )
-        session.identity.exposed_schemas = self._schemas
-        session.backend.protocol, session.backend.address = "http", self._address
-        session.backend.trace_parent = self._trace_parent
-        session.backend.subject = "" if caller.user is None else caller.user.label
-        return session
-
-    def try_at_once(self, work: SessionFunction[T | None]) -> T | None:
-        """work(session) in the event loop, which waits for no disk and no other node. None: it is left to run()."""
-        service, ticket = self._service, open_ticket()
-        if (
-            self._lease is not None
-            or (self._caller.user is not None and ticket is None)  # its limits are applied on the way to a thread
-            or (service.host is not None and not service.host.is_current(self._term))
-            or not service.callers.knows(self._caller)
-        ):
-            return None
-        return self.in_loop(work)
-
-    def in_loop(self, work: SessionFunction[T | None]) -> T | None:
-        """try_at_once() without its conditions, for work whose result is only a hint: this node may be behind."""
-        began_s, ticket = time.monotonic(), open_ticket()
-        forbid_disk_reads(True)
-        thread.may_wait = False
-        try:
-            if self._target.is_named:
-                self._target.require(self._service.database.queries.tables.catalogs.local(), self._caller)
-            return run_within(self._budget, partial(work, self._own_session()))
-        except AT_ONCE_ERRORS:
-            return None
-        finally:
-            thread.may_wait = True
-            forbid_disk_reads(False)
-            if ticket is not None:
-                ticket.charge(time.monotonic() - began_s)
-
-    @contextmanager
-    def _in_session(self) -> Iterator[Session]:
-        self._cancellation.check()
-        self._service.callers.require(self._caller)  # it may have waited for its turn
-        near = self._max_staleness_s
-        term = self._service.require(
-            reads_anywhere=near is not None, max_staleness_s=near or 0, in_transaction=self._lease is not None
-        )
-        if self._term is not None and self._term.is_remote:  # a follower's WebSocket outlives its term
-            self._term = term
-        session = self._own_session()
-        session.within = self._cancellation
-        if near is not None:
-            session.commits = OnlyReads()
-        self._service.working[self._cancellation] = session
-        try:
-            self._service.require_open()  # only now, so that close() either sees this request or stops it
-            # for reads outside a statement, such as a document cursor's
-            with (
-                in_term(self._term, session, self._cancellation),
-                truthful(session),
-                context.use(context.StatementContext(cancellation=self._cancellation)),
-            ):
-                if self._target.is_named and self._lease is None:
-                    self._target.require(session.permanent_catalog(), self._caller)
-                with self._target.in_schema(session):
-                    yield session
-        finally:
-            session.within = None
-            del self._service.working[self._cancellation]
-            if self._lease is None:
-                session.close()
-
-    def run(self, work: SessionFunction[T]) -> T:
-        """work(session) within the request's budgets, in a thread of the pool."""
-        with self._in_session() as session:
-            watchdog = self._service.admission.watchdog
-            return run_budgeted(watchdog, self._budget, self._cancellation, partial(work, session))
-
-    def work(self, work: SessionFunction[T], turn: Turn | None) -> T:
-        thread.on_wait = None if turn is None else turn.set_blocked
-        try:
-            return self.run(work)
-        finally:
-            if turn is not None:
-                turn.end()
-
-    def leave(self) -> None:
-        if self._lease is not None:
-            self._service.leases.give_back(self._lease)
-
-
-class Flow(Generic[T]):
-    """Items that a thread produces one by one, on demand: pages of a result, pieces of a stream.
-
-    Between two items the thread waits and keeps its statement open, but holds no turn.
-    """
-
-    def __init__(
-        self,
-        service: Service,
-        request: Request,
-        work: Callable[[Session, Callable[[T], None]], T],
-        *,
-        is_stream: bool = False,
-    ) -> None:
-        """`work(session, give)` passes each item to `give`, except the last, which it returns. Raises Unauthorized,
-        Forbidden or Overloaded."""
-        caller = service.caller(request)
-        self._service, self._work = service, work
-        self._loop = asyncio.get_running_loop()
-        self._cancellation = Cancellation()
-        self.lease = service.leases.named(request, caller)
-        self._caller = caller
-        self._request_session = RequestSession(service, caller, self.lease, self._cancellation)
-        self._is_stream = is_stream
-        self._place: Place | None = None  # among the streams
-        self._release: Callable[[], None] = _nothing  # ... and among those of its user
-        self._turn: Turn | None = None  # of the item that is being made
-        self._asked = threading.Semaphore(0)
-        self._awaited: asyncio.Future[T] | None = None  # the item that is being waited for
-        self._is_begun = self.is_ended = False
-        self._unheard: BaseException | None = None  # an error that came while no one was waiting
-        self._forget = service.callers.watch(caller, self.close)
-
-    async def next(self, left: Left = _never) -> T:
-        """The next item; afterwards `is_ended` says whether it was the last. Raises the errors of `work` and of
-        Service.run."""
-        turn, account = None, _nothing
-        try:
-            if self._is_stream and not self._is_begun:
-                self._release = self._service.hold(self._caller, "streams", self._service.options.user_threads)
-                self._place = self._service.streams.take(self._caller.is_reader)
-            limit_s = self._service.time_left_s(self._caller)
-            turn, account = await self._service.turn_of(self._caller, self._cancellation, self.lease is not None)
-            if self.is_ended:  # while it waited, so no thread would end this turn
-                raise self._unheard or StatementCancelled()
-        except BaseException:
-            if turn is not None:
-                turn.end()
-            account()
-            self.close()
-            raise
-        self._turn, self._loop = turn, asyncio.get_running_loop()  # a test client has a loop for each request
-        future: asyncio.Future[T] = self._loop.create_future()
-        future.add_done_callback(lambda _: account())
-        self._awaited = future
-        if self._is_begun:
-            self._asked.release()
-        else:
-            self._is_begun = True
-            self._service.flows.add(self)
-            self._service.pool.submit(self._run)
-        return await self._service.result_of(
-            future, self._cancellation, left, limit_s, may_write=not self._caller.is_reader
-        )
-
-    def check(self) -> None:
-        """Raise the error that ended the flow between two items, if any."""
-        if self._unheard is not None:
-            raise self._unheard
-
-    def close(self) -> None:
-        """End the flow early."""
-        if self.is_ended:
-            return
-        self._cancellation.cancel()
-        if not self._is_begun:
-            self._is_begun = True
-            self._end()
-        else:
-            self._service.flows.discard(self)
-            self._asked.release()
-
-    # ---- in the thread
-
-    def _run(self) -> None:
-        thread.on_wait = self._set_blocked
-        try:
-            last = self._request_session.run(lambda session: self._work(session, self._give))
-        except BaseException as error:  # noqa: BLE001 - next() raises it
-            if self._loop.is_closed():
-                self.is_ended = True
-                return
-            self._loop.call_soon_threadsafe(self._end, None, error)
-        else:
-            self._loop.call_soon_threadsafe(self._end, last)
-
-    def _set_blocked(self, is_blocked: bool) -> None:
-        if self._turn is not None:
-            self._turn.set_blocked(is_blocked)
-
-    def _give(self, item: T) -> None:
-        self._loop.call_soon_threadsafe(self._deliver, item, None)
-        while not self._asked.acquire(timeout=LOOK_S):
-            # A host application may not run our lifespan, and under WSGI the loop never ends.
-            if self._loop.is_closed() or getattr(concurrent.futures.thread, "_shutdown", False):
-                self._cancellation.cancel()
-                break
-        self._cancellation.check()
-
-    # ---- in the event loop
-
-    def _deliver(self, item: Any, error: BaseException | None) -> None:
-        future, self._awaited = self._awaited, None
-        if future is None:
-            self._unheard = error
-            return
-        if self._turn is not None:
-            self._turn.end()
-        if error is None:
-            future.set_result(item)
-        else:
-            future.set_exception(error)
-
-    def _end(self, last: T | None = None, error: BaseException | None = None) -> None:
-        self.is_ended = True
-        self._forget()
-        self._release()
-        if self._place is not None:
-            self._place.release()
-        self._service.flows.discard(self)
-        self._request_session.leave()
-        self._deliver(last, error)
 
 
 async def left(request: Request) -> None:

@@ -16,6 +16,7 @@ from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
 from ..storage.keyspace cimport KeySpace
 from ..storage.cursors.scan cimport Row, Scan
 from ..storage.status cimport CORRUPTION, NO_OFFSET, checked, fail
+from ..storage.transactions.speculation cimport is_speculative
 from ..storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
 from ..storage.transactions.write_set cimport write_set_count
 from ..values.key_tuple cimport KEY_NULL_FIRST, KeyCodec, KeyColumn, key_read
@@ -420,8 +421,8 @@ cdef class RangeRead(Operator):
         return 0
 
     cdef int64_t skip(self, Execution execution, uint64_t count) except -1:
-        cdef bint is_marked = count >= MILESTONE_ROWS and (
-            execution.core is None or write_set_count(execution.core.writes) == 0)
+        cdef bint is_marked = count >= MILESTONE_ROWS and (execution.core is None or not (
+            write_set_count(execution.core.writes) or is_speculative(execution.engine, execution.snapshot)))
         cdef uint64_t skipped = 0
         cdef int64_t passed = 1
         if self.rows is None or self.tests or self.skipped >= 0:

@@ -276,6 +276,7 @@ cdef _List committed_list(reader, Engine engine, uint64_t snapshot, bytes prefix
     old.is_used = True
     if old.since <= snapshot <= old.until:
         return old
+    engine.await_durable(snapshot)                          # the list outlasts its reader
     packing = packing_of(reader, snapshot, prefix, pack, old)
     packing.committed, packing.since = KeySpace(engine, ROWS_PREFIX), min(snapshot, old.until)
     if old.until and not packing.has_changed(0, len(old.pieces) or 1):

@@ -51,6 +51,9 @@ class Engine:
     def holder(self, key: bytes, other_than: int = 0) -> int:
         """The number of an open transaction at "read committed" that holds an internal key; 0: none does."""
 
+    def await_durable(self, ts: int) -> None:
+        """Returns at once, unless `ts` is a speculative snapshot; then when all its commits are visible. Raises the
+        errors of their commits."""
     def check(self) -> None:
         """Raises DatabaseClosed or ForkedProcess unless it can be used."""
     @property

@@ -26,7 +26,7 @@ from .guard cimport guard_defer, guard_enter, guard_exit, guard_free, guard_new,
 from .hashing cimport key_hash
 from .late cimport LATE_HASH_PREFIX, late_add_room, late_note, late_timestamp
 from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS
-from .log.writer cimport log_append, log_close, log_current_segment, log_wait_durable
+from .log.writer cimport log_append, log_close, log_current_segment, log_end_lsn, log_wait_durable
 from .memtable.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_defer_order,
                                  memtable_entry_bytes, memtable_insert, memtable_new, memtable_prefetch,
                                  memtable_release)
@@ -40,6 +40,7 @@ from .status cimport (BUSY, CLOSED, COMMIT_UNKNOWN, CONFLICT, FAILED, FORKED, IN
                       READ_ONLY, SNAPSHOT_TOO_OLD, TOO_LARGE, error_detail, fail, raise_status)
 from .status import keep_raised
 from .sstable.table cimport table_cache_free, table_cache_new
+from .transactions.speculation cimport is_speculative
 from .transactions.validation cimport validate
 from .value_log.values cimport ValuePointer, value_log_close, value_log_new
 from .tree.view cimport Partition, View, view_changed_range, view_new, view_release, view_with_memtable
@@ -73,6 +74,30 @@ cdef int _ask_time(Engine engine, uint64_t *now) noexcept with gil:
         keep_raised(error)
         return RAISED
     return 0
+
+
+cdef int _await_durable(Engine engine, uint64_t ts) noexcept with gil:
+    """Waits as the commit at `ts` does, since its own thread may not have begun to."""
+    cdef uint64_t end_lsn
+    cdef int status
+    with nogil:
+        mutex_lock(&engine.commit_mutex)
+        status = engine.check_usable()
+        if status == 0:
+            end_lsn = log_end_lsn(engine.log)
+            add_u32(&engine.finishing, 1)
+        mutex_unlock(&engine.commit_mutex)
+        return status or engine.finish_commit(ts, end_lsn)
+
+
+cdef bint _is_open_snapshot(Engine engine, uint64_t ts) noexcept nogil:
+    cdef bint is_open = False
+    cdef size_t i
+    mutex_lock(&engine.snapshot_mutex)
+    for i in range(engine.snapshot_count):
+        is_open = is_open or engine.snapshots[i] == ts
+    mutex_unlock(&engine.snapshot_mutex)
+    return is_open
 
 
 @cython.no_gc_clear                  # __dealloc__ needs the file system, even in a garbage cycle
@@ -521,7 +546,7 @@ cdef class Engine:
         return status
 
     cdef void learn_gap(self, DeadKeys *dead) noexcept nogil:
-        if not mutex_trylock(&self.commit_mutex):
+        if is_speculative(self, dead.snapshot) or not mutex_trylock(&self.commit_mutex):
             return
         if view_changed_range(self.view, dead.start.data, dead.start.size, dead.stop.data, dead.stop.size,
                               dead.snapshot) == 0:
@@ -594,6 +619,11 @@ cdef class Engine:
             self.wake(0)
         return 0
 
+    def await_durable(self, uint64_t ts):
+        """Returns at once, unless `ts` is a speculative snapshot; then when all its commits are visible."""
+        if is_speculative(self, ts) and (status := _await_durable(self, ts & ~<uint64_t> 1)) < 0:
+            raise_status(status)
+
     cdef void pay_delay(self) noexcept nogil:
         cdef uint64_t debt = 0
         if self.delay_debt_ns <= DELAY_GRAIN_NS:
@@ -615,6 +645,10 @@ cdef class Engine:
         cdef uint64_t newest = 0
         cdef size_t i
         cdef int status = 0
+        # A second reader of a speculative snapshot may keep what it reads, as a cache does.
+        if at_ts and is_speculative(self, at_ts) and not at_ts & 1 and _is_open_snapshot(self, at_ts):
+            if (status := _await_durable(self, at_ts)) < 0:
+                return status
         if self.has_router and (self.has_rules or (self.quorum != NULL and not self.quorum.leads)) and (
                 at_ts == 0 or at_ts > max(load_u64(&self.visible_ts), load_u64(&sharding.known_ts))):
             if _ask_time(self, &newest) < 0:

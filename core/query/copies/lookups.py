@@ -75,6 +75,7 @@ class LookupColumns:
         """The keys, in order, of the existing rows that may pass all comparisons of a stored column. None: there are
         too many, or the column does not fit into memory."""
         core = rows.transaction.core
+        core.engine.await_durable(core.snapshot_timestamp)  # the columns follow the feed
         own = own_keys(core, *layout.range(), MOST_MATCHES) if core.write_count else []
         found = None if own is None else self._column(layout, column, core.snapshot_timestamp)
         if own is None or found is None:

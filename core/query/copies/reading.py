@@ -53,6 +53,7 @@ class CopyReading:
             return None
         most = min(MOST_BESIDE, self._copies.most_changes(copy))
         core = rows.transaction.core
+        core.engine.await_durable(core.snapshot_timestamp)  # copies follow the feed
         own = own_keys(core, *layout.range(), most) if core.write_count else []
         changed = None if own is None else self._hold(copy, core.snapshot_timestamp)
         if own is None or changed is None:

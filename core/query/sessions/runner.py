@@ -208,7 +208,7 @@ class StatementRunner:
         holds, session.has_row_work = session.is_repeated and session.has_row_work, False
         tries: Tries | None = None
         while True:
-            rows, is_committed = self._begin_alone(holds), False
+            rows, is_committed = self._begin_alone(holds, writes), False
             transaction = rows.transaction
             try:
                 result = self._run_holding(whole, rows) if holds else self._run_behind_locks(whole, rows, True)
@@ -219,7 +219,7 @@ class StatementRunner:
                     if transaction.core.write_count:
                         require_thread()
                     with charged_to(None):  # a commit must not fail halfway
-                        transaction.commit()
+                        session.commit_now(transaction, is_all=not state.pending_builds)
                 is_committed = True
                 break
             except RetryableConflict as conflict:
@@ -252,11 +252,13 @@ class StatementRunner:
             session.build(later)
         return result
 
-    def _begin_alone(self, holds: bool) -> RowTransaction:
+    def _begin_alone(self, holds: bool, writes: bool) -> RowTransaction:
         session, state = self._session, self._state
         is_serializable = session.settings.default_isolation == "serializable"
         # A single statement that is retried after each conflict satisfies "read committed" at either level.
         transaction = KeyTransaction(state.store, None, "serializable" if holds or is_serializable else "snapshot")
+        if writes and not holds and session.pipeline is not None:
+            session.pipeline.begin(transaction)
         rows = session.all_rows_of(transaction, is_own=True)
         if not is_serializable and session.identity.may_write:
             rows.begin_locking_tables()

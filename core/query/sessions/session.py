@@ -335,7 +335,7 @@ class Session(SessionState):
             if self.commits is not None:
                 self.commits.take(transaction, is_all=False)
             with charged_to(None):  # a commit must not fail halfway
-                transaction.commit()
+                self.commit_now(transaction, is_all=not (calls or later))
             is_committed = True
         except BaseException as error:
             transaction.rollback()
@@ -369,6 +369,8 @@ class Session(SessionState):
         transaction = KeyTransaction(self._tables.store, None, isolation, None, as_of)
         if not is_optimistic and self.identity.may_write:  # a reader holds up nobody
             transaction.begin_waiting()
+        elif self.pipeline is not None:
+            self.pipeline.begin(transaction)
         holder = transaction.holder
         transaction.is_programs, holder.thread = is_optimistic, get_ident()
         rows = self._start(transaction)
@@ -853,6 +855,31 @@ class Session(SessionState):
             self.run_statement(
                 partial(definitions.drop_temporary, self), writes=False
             )  # a transaction that only reads may do it, too
+
+    def reset(self) -> bool:
+        """Returns the session to its note_start(), for a pool. False: it has state that only close() ends. A frontend
+        without a method reset() is started anew at its next use."""
+        backend, identity, (login, settings) = self.backend, self.identity, self._start_state
+        if self.temporary.are_used or backend.listener or identity.login != login or self.savepoint_guards:
+            return False
+        if self.transaction_state.transaction is not None:
+            if not self.transaction_state.is_owned:
+                return False
+            self.rollback()
+        self.advisory_holder.release_all()
+        if self.settings.snapshot() != settings or identity.definer is not None:
+            identity.definer = None
+            self.settings.restore(settings)
+        self.cursors, self.sequence_values = {}, {}
+        self.commits = self.configuration = backend.last = backend.fast_text = None
+        backend.query_text, backend.is_terminated = "", False
+        self.notices.clear()
+        for name, language in list(self._frontends.items()):
+            if (reset := getattr(language, "reset", None)) is None:
+                del self._frontends[name]
+            else:
+                reset()
+        return True
 
     def close(self) -> None:
         """Rolls back the open transaction, releases advisory locks and drops temporary objects. In a forked child it

@@ -28,7 +28,7 @@ from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
 from phantomdb.core.query.sessions.settings import Notices, Scope, Settings, SettingsSnapshot, plpgsql_options
 from phantomdb.core.query.sessions.transaction_state import TransactionState
-from phantomdb.core.roles import OWNER, AnyRole, Role
+from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support.bounded import Bounded
@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.known_fields import KnownFields
     from phantomdb.core.query.repetition import Repetition
+    from phantomdb.core.query.sessions.pipelining import Pipeline
     from phantomdb.core.query.sessions.transaction_state import Cursor
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.support.cancellation import Cancellation
@@ -106,6 +107,7 @@ class SessionState(SessionFields):
         self.cursors: dict[str, Cursor] = {}
         self.configuration: Configuration | None = None  # the frontend sets it
         self.commits: Commits | None = None
+        self.pipeline: Pipeline | None = None
         self.lone_changes: LoneChanges | None = None  # made by the first direct change outside a transaction
         self.private_objects: set[int] = set()  # those of the open transaction that no other session has seen
         self._make_routines: Callable[[ref[RowTransaction]], Routines] | None = None
@@ -220,6 +222,16 @@ class SessionState(SessionFields):
         if settings is not None:
             self.settings.restore(replace(settings, channels=self.settings.channels))
 
+    def note_start(self) -> None:
+        """Records a new session's login and settings, to which Session.reset() returns."""
+        self._start_state = self.identity.login, self.settings.snapshot()
+
+    def replace_claims(self, claims: str) -> None:
+        """Gives a session that was opened for one user of an application to another, after Session.reset()."""
+        if claims != self.settings.values[CLAIMS]:
+            self.settings.values[CLAIMS] = self._start_state[1].values[CLAIMS] = claims
+            self.identity.policy_values = {}
+
     @property
     def visibility(self) -> Hashable:
         """A value that is equal for two sessions if a query gives the same result in their copies from another()."""
@@ -301,6 +313,14 @@ class SessionState(SessionFields):
         """The level of the open transaction, or else the default."""
         transaction = self.transaction_state.transaction
         return self.settings.default_isolation if transaction is None else transaction.isolation
+
+    def commit_now(self, transaction: KeyTransaction, *, is_all: bool) -> None:
+        """Commits its own transaction, through the `pipeline` if there is one. `is_all`: as there."""
+        if self.pipeline is None:
+            transaction.commit()
+        else:  # an advisory lock may guard the commit, and temporary objects are dropped by a further transaction
+            is_alone = not (self.advisory_holder.holds_any or self.temporary.are_used)
+            self.pipeline.commit(transaction, is_all=is_all and is_alone)
 
     def end_transaction(self, is_committed: bool) -> None:
         """Ends the settings and the cursors that last as long as a transaction."""

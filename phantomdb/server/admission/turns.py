@@ -60,7 +60,7 @@ class Turn:
 
 
 class Turns:
-    """Counts the running turns, and queues those that wait. Only a Turn calls its methods."""
+    """Counts the running turns, and queues those that wait. Only a Turn changes the counts."""
 
     def __init__(self, capacity: Capacity) -> None:
         self.mutex = threading.Lock()  # guards all of this, and the state of each turn
@@ -76,6 +76,15 @@ class Turns:
     @property
     def running(self) -> int:
         return len(self._running)
+
+    @property
+    def limit(self) -> int:
+        """Of the running turns; 0: there is none."""
+        return self._running.limit or 0
+
+    def has_room(self, is_reader: bool) -> bool:
+        """Whether a turn could start now. Any thread may call this."""
+        return self._running.has_room(is_reader)
 
     def admit(self, turn: Turn) -> bool:
         """Lets the turn run if there is room; then none of its kind is queued. The caller holds the mutex."""

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
-from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from collections.abc import Container
+from functools import partial
+from typing import TYPE_CHECKING, Self
 
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, GroupUnavailable, NotLeader
 from phantomdb.core.errors.statements import MemoryBudgetExceeded, StatementCancelled
@@ -18,18 +18,56 @@ if TYPE_CHECKING:
 
 
 class Effects:
-    """The commit hooks of a request. They note whether it has committed any write, and refuse one after its term."""
+    """The commit hooks of a request. They note whether it has committed any write, and refuse one after its term. The
+    end of the term stops the request's statements, unless they can do without it."""
 
     def __init__(self, term: Term | None) -> None:
         self._term, self._had_any = term, False
         self._last: TransactionCore | None = None
+        self._is_stopped = False  # by the end of its term
+
+    def of(self, session: Session, cancellation: Cancellation) -> Self:
+        """Returns the context manager for the request's statements. A transaction of several requests keeps its own
+        hooks, since it has a receipt instead."""
+        session.commits = session.commits or self
+        if self._term is not None:
+            self._term.require()
+            self._forget = self._term.watch(partial(self._stop, self._term, session, cancellation))
+        return self
+
+    def _stop(self, term: Term, session: Session, cancellation: Cancellation) -> None:
+        self._is_stopped = needs(term, session)
+        if self._is_stopped:
+            cancellation.cancel()
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        """The errors with which a server stops a request mean "rolled back", and NotLeader that it may be sent again.
+        So CommitUnknown takes their place once a write is committed. A lost leader may also fail a statement while the
+        term lasts, since a follower may be refused before it hears of the election."""
+        if self._term is not None:
+            self._forget()
+        if error is None:
+            return
+        is_stopped = isinstance(error, StatementCancelled) and self._is_stopped
+        is_lost = is_stopped or (self._term is not None and isinstance(error, GroupUnavailable | NotLeader))
+        if is_lost and self.are_any:
+            raise CommitUnknown("the leader was lost when the request had taken effect, wholly or in part") from None
+        if is_stopped:
+            raise NotLeader("the leader was lost while the request ran") from None
+        if isinstance(error, StatementCancelled | MemoryBudgetExceeded | DatabaseClosed) and self.are_any:
+            raise CommitUnknown(
+                f"the request was stopped when it had taken effect, wholly or in part: {error}"
+            ) from None
 
     @property
     def are_any(self) -> bool:
         return self._had_any or (self._last is not None and self._last.commit_timestamp is not None)
 
     def raise_among(self, codes: Container[object]) -> None:
-        """Raises for in_term() if these errors of a GraphQL response come from the loss of the leader."""
+        """Raises for __exit__() if these errors of a GraphQL response come from the loss of the leader."""
         if self._term is None:
             return
         if NotLeader.code in codes:
@@ -65,51 +103,3 @@ def needs(term: Term, session: Session) -> bool:
     """Whether the session's running statement has to stop when the term ends. That of a follower outside a transaction
     goes on, as long as it only reads: see Effects."""
     return not term.is_remote or session.in_transaction or session.advisory_holder.is_lost
-
-
-@contextmanager
-def truthful(session: Session) -> Iterator[None]:
-    """The errors with which a server stops a request mean "rolled back". If the block has committed a write, this
-    raises CommitUnknown in their place."""
-    hooks = session.commits = session.commits or Effects(None)
-    try:
-        yield
-    except (StatementCancelled, MemoryBudgetExceeded, DatabaseClosed) as error:
-        if isinstance(hooks, Effects) and hooks.are_any:
-            raise CommitUnknown(
-                f"the request was stopped when it had taken effect, wholly or in part: {error}"
-            ) from None
-        raise
-
-
-@contextmanager
-def in_term(term: Term | None, session: Session, cancellation: Cancellation) -> Iterator[None]:
-    """Stops the block's statements when the term ends, unless they can do without it. It then raises NotLeader if
-    nothing was committed, otherwise CommitUnknown. So it does if a lost leader fails a statement while the term lasts,
-    since a follower may be refused before it hears of the election. With None it does nothing."""
-    if term is None:
-        yield
-        return
-    effects = Effects(term)
-    session.commits = session.commits or effects  # a transaction of several requests has a receipt instead
-    is_stopped = False
-
-    def stop() -> None:
-        nonlocal is_stopped
-        if is_stopped := needs(term, session):
-            cancellation.cancel()
-
-    forget = term.watch(stop)
-    try:
-        term.require()
-        yield
-    except (GroupUnavailable, NotLeader, StatementCancelled) as error:
-        if isinstance(error, StatementCancelled) and not is_stopped:
-            raise
-        if effects.are_any:
-            raise CommitUnknown("the leader was lost when the request had taken effect, wholly or in part") from None
-        if not isinstance(error, StatementCancelled):
-            raise
-        raise NotLeader("the leader was lost while the request ran") from None
-    finally:
-        forget()

@@ -69,6 +69,18 @@ class Host(Admitting):
             return True
         return term is not None and not term.is_over and not store.is_sharded and replica.strict_ts() > 0
 
+    def may_read_first(self, term: Term | None) -> bool:
+        """Whether this server stands alone, or leads in `term` and has all earlier commits. Then require() may follow a
+        read instead of preceding it."""
+        if self.is_holding_back:
+            return False
+        store, member = self.database.store, self.member
+        if member is None:
+            return store.replica is None
+        if term is None or not term.leads or store.is_sharded:
+            return False
+        return member.admits_under_lease and store.engine.visible_timestamp >= term.first_ts
+
     def named(self, error: NotLeader) -> NotLeader:
         """The error with the leader's address, for a client that tried to write on a follower."""
         return error if self.member is None or error.leader else self.member.elsewhere()

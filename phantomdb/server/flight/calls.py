@@ -22,7 +22,7 @@ from phantomdb.server.admission.client import Client, Kind, Origin
 from phantomdb.server.admission.local import is_own_user
 from phantomdb.server.admission.quotas import Capacity, Quota
 from phantomdb.server.callers import is_loopback
-from phantomdb.server.cluster.request_term import truthful
+from phantomdb.server.cluster.request_term import Effects
 from phantomdb.server.flight.leases import LOOK_S, Leases
 from phantomdb.server.flight.tickets import Seal
 from phantomdb.server.flight.tokens import Connections, Token, key_of
@@ -220,7 +220,7 @@ class Call:
         session = self.new_session()
         session.within = self.cancellation
         try:
-            with truthful(session):
+            with Effects(None).of(session, self.cancellation):
                 yield session
             if session.in_transaction:
                 raise InvalidTransactionState(

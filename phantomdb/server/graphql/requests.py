@@ -22,13 +22,12 @@ import msgspec
 from phantomdb.aio_readers import items
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.roles import Role
-from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.server.cluster.request_term import Effects
 from phantomdb.server.failures import RequestError, code_of, encodable
 from phantomdb.server.graphql.reruns import Reruns
 from phantomdb.server.interpreter import full_collections
-from phantomdb.server.service import RequestSession
+from phantomdb.server.requests.execution import Execution
 from phantomdb.server.users.exposure import EXPOSURE
 from phantomdb.server.users.tickets import open_ticket
 
@@ -86,7 +85,7 @@ class GraphqlRequests:
 
     def _graphql(self, session: Session, caller: Caller, is_stored_only: bool) -> GraphqlSession:
         """`is_stored_only`: by this server, or by a node that has relayed the request."""
-        graphql = self._service.graphql(session)
+        graphql: GraphqlSession = session.frontend("graphql")
         is_admins_key = caller.key is not None and caller.role is Role.ADMIN
         graphql.restrict(self._limits(self._service.timeout_s(caller), is_stored_only and not is_admins_key))
         if self._stored is not None:
@@ -117,9 +116,9 @@ class GraphqlRequests:
         if not self._has_run or (request.query is not None and "mutation" not in request.query):
             return None
         arguments = request.query, request.variables, request.operation_name, request.extensions
-        request_session = RequestSession(self._service, caller, None, Cancellation())
+        execution = Execution(self._service, caller)
         graphql = partial(self._graphql, caller=caller, is_stored_only=self._is_stored_only())
-        return request_session.in_loop(lambda session: graphql(session).hash_slot_of(*arguments))
+        return execution.in_loop(lambda session: graphql(session).hash_slot_of(*arguments))
 
     async def begin(
         self,
@@ -136,6 +135,8 @@ class GraphqlRequests:
         subscriptions: list[Subscription[Any]] = []
         is_abandoned, is_stored_only = False, self._is_stored_only()
         arguments = request.query, request.variables, request.operation_name, request.extensions
+        kind = hash((request.query, request.operation_name)) if request.query else repr(request.extensions)
+        is_mutation = request.query is not None and request.query.startswith("mutation")
 
         def at_once(session: Session) -> GraphqlResult | None:
             return self._graphql(session, caller, is_stored_only).answer_at_once(*arguments) if self._has_run else None
@@ -153,7 +154,9 @@ class GraphqlRequests:
             return outcome
 
         try:
-            outcome: GraphqlResult | GraphqlSubscription = await run(work, at_once=at_once)
+            outcome: GraphqlResult | GraphqlSubscription = await run(
+                work, at_once=None if is_mutation else at_once, kind=kind
+            )
             if isinstance(outcome, Subscription):
                 self._count(caller, outcome)
         except BaseException:  # the client has left, and the thread may not know it yet

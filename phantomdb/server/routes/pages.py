@@ -25,8 +25,9 @@ from starlette.responses import Response
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.server.admission.quotas import readers_part
 from phantomdb.server.failures import NotFound
+from phantomdb.server.requests.flows import Flow
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
-from phantomdb.server.service import Flow, left
+from phantomdb.server.service import left
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session

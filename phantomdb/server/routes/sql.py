@@ -19,16 +19,15 @@ from starlette.responses import Response
 
 from phantomdb.core._ext.values.objects import classes_of
 from phantomdb.core.errors.statements import InvalidTransactionState
-from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.values import Type
 from phantomdb.core.values.casts import writer
 from phantomdb.core.values.json_outputs import encode, json_converter
 from phantomdb.core.values.outputs import Converter, row_converter
+from phantomdb.server.requests.execution import Execution
 from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
 from phantomdb.server.routes.streams import FILE_FORMATS, Pieces, streamed, wanted, write_rows
-from phantomdb.server.service import RequestSession
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream
@@ -116,8 +115,8 @@ async def _offer(call: Call[Statement], offer: Callable[[int, bool], None]) -> N
     def find() -> Destination | None:
         if (found := routes.find(names, text, parameter)) is not None or not has_policies:
             return found
-        request_session = RequestSession(service, caller, None, Cancellation())
-        return request_session.in_loop(partial(routes.find, of_policies, text, parameter))
+        execution = Execution(service, caller)
+        return execution.in_loop(partial(routes.find, of_policies, text, parameter))
 
     def learn(session: Session) -> None:
         routes.learn(names, session.frontend("sql"), text, lambda _: parameters)

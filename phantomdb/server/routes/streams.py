@@ -22,8 +22,9 @@ from phantomdb.core.files.files import FileFormat
 from phantomdb.core.query.result.portions import portions
 from phantomdb.core.values.json_outputs import json_lines
 from phantomdb.server.failures import NotAcceptable, code_of
+from phantomdb.server.requests.flows import Flow
 from phantomdb.server.routes.operations import Call
-from phantomdb.server.service import Flow, left
+from phantomdb.server.service import left
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream

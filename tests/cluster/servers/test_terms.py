@@ -16,7 +16,7 @@ from phantomdb.core.errors import CommitUnknown, NotLeader
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
 from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.server.cluster.request_term import in_term
+from phantomdb.server.cluster.request_term import Effects
 from tests.support.blocks import outside
 from tests.support.cluster.servers import eventually
 from tests.support.waiting import lock_waiters
@@ -264,7 +264,7 @@ def test_a_commit_without_a_majority_is_answered_soon_after_the_step_down(pair: 
 def test_a_request_says_not_leader_only_if_it_has_done_nothing(pair: Pair, text: str, error: type[Exception]) -> None:
     sql = pair.session()
     sql.session.within = cancellation = Cancellation()
-    with pytest.raises(error), in_term(pair.dbs[0].store.term, sql.session, cancellation):
+    with pytest.raises(error), Effects(pair.dbs[0].store.term).of(sql.session, cancellation):
         sql.execute(text)
         pair.elect(1)
         sql.execute("SELECT pg_sleep(600)")
@@ -274,7 +274,7 @@ def test_a_request_says_not_leader_only_if_it_has_done_nothing(pair: Pair, text:
 def test_so_does_an_error_that_graphql_has_put_into_its_response(pair: Pair, text: str, error: type[Exception]) -> None:
     sql = pair.session()
     sql.session.within = cancellation = Cancellation()
-    with pytest.raises(error), in_term(pair.dbs[0].store.term, sql.session, cancellation):
+    with pytest.raises(error), Effects(pair.dbs[0].store.term).of(sql.session, cancellation):
         sql.execute(text)
         sql.session.commits.raise_among(["statement_cancelled"])  # not by the term, which lasts
         pair.elect(1)

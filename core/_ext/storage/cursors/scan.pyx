@@ -27,6 +27,7 @@ from .read_cursor cimport ReadCursor, read_cursor_add_watermark, read_cursor_fre
 from ..routed cimport pages_cursor, routes_range, routing_of
 from ..sharding cimport HASH_SLOT_COUNT
 from ..status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
+from ..transactions.speculation cimport is_speculative
 from ..value_log.values cimport ValuePointer, value_log_read
 from ..tree.view cimport View, view_find_tombstones, view_release, view_retain, view_source_limit, view_sources
 from .tombstones cimport WANTS_NEWEST, TombstoneSearch, tombstone_search
@@ -145,7 +146,8 @@ cdef class Scan:
             moved = read_cursor_next(self.cursor)
             if moved <= 0:
                 self.is_at_end = True
-                if moved == 0 and self.own == NULL and self.pages is None:   # uncommitted writes may hide old rows
+                if moved == 0 and self.own == NULL and self.pages is None and not is_speculative(
+                        self.engine, self.cursor.dead.snapshot):             # uncommitted writes may hide old rows
                     read_cursor_add_watermark(self.cursor, &self.engine.watermarks)
                 return moved
             status = self.append_row()

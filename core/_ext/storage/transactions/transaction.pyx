@@ -221,13 +221,13 @@ cdef class TransactionCore:
                 self.writes.payload_size - self.validated_bytes))
 
     cdef bint move_snapshot(self) except -1:
-        """Moves the snapshot to the present. Returns True."""
+        """Moves the snapshot to the present, unless it is a speculative one beyond that. Returns True."""
         cdef uint64_t newer
         cdef int status = self.engine.open_snapshot(0, &newer)
         if status < 0:
             raise_status(status)
-        self.engine.close_snapshot(self.snapshot_ts)
-        self.snapshot_ts = newer
+        self.engine.close_snapshot(min(newer, self.snapshot_ts))
+        self.snapshot_ts = max(newer, self.snapshot_ts)
         gaps_clear(self.writes.gaps)
         return True
 

@@ -1,0 +1,7 @@
+"""The way from a decoded request to the data, whatever has carried it.
+
+sessions.py      lends a session, and takes it back clean
+execution.py     one request in that session: its caller, term, budgets and commit hooks
+serial.py        runs short requests one after the other, and commits them in groups
+flows.py         requests whose result comes in pieces
+"""

@@ -1,0 +1,273 @@
+"""One request in a session: who asks, in which term and database, within which budgets, and how its commit ends."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Hashable, Sequence
+from contextvars import ContextVar
+from functools import partial
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
+
+from phantomdb.core import context
+from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
+from phantomdb.core.errors import NotLeader
+from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
+from phantomdb.core.query.sessions.pipelining import Pipeline, settle
+from phantomdb.core.support.budgets import run_within
+from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.stopping import thread
+from phantomdb.server.admission.budgets import run_budgeted
+from phantomdb.server.admission.turns import Turn
+from phantomdb.server.callers import ADDRESS, TRACE_PARENT
+from phantomdb.server.cluster.request_term import Effects, OnlyReads
+from phantomdb.server.routes.databases import TARGET
+from phantomdb.server.users.exposure import EXPOSURE
+from phantomdb.server.users.tickets import open_ticket
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.storage.term import Term
+    from phantomdb.server.admission.authentication import Caller
+    from phantomdb.server.requests.serial import Slice
+    from phantomdb.server.requests.sessions import Idle
+    from phantomdb.server.routes.leases import Lease
+    from phantomdb.server.service import Service
+
+T = TypeVar("T")
+SessionFunction = Callable[["Session"], T]
+# Set for a request that a follower may answer; otherwise None.
+MAX_STALENESS_S: ContextVar[float | None] = ContextVar("max_staleness_s", default=None)
+# Set for a request that a node of a cluster answers. At the leader it runs in this term or not at all.
+TERM: ContextVar[Term | None] = ContextVar("term", default=None)
+
+
+class Execution:
+    """Made in the request's task, whose context variables it reads. The session is a borrowed one, or that of a lease,
+    which the request holds until leave()."""
+
+    def __init__(self, service: Service, caller: Caller, lease: Lease | None = None) -> None:
+        self.service, self.caller, self.lease = service, caller, lease
+        self.cancellation, self.ticket = Cancellation(), open_ticket()
+        self.max_staleness_s, self.term = MAX_STALENESS_S.get(), TERM.get()
+        self._address, self._trace_parent, self._target = ADDRESS.get(), TRACE_PARENT.get(), TARGET.get()
+        self._schemas = None if caller.user is None else EXPOSURE.get().schemas
+        self._budget = service.budget(caller) if self.ticket is None else self.ticket.budget
+        self.effects: Effects | None = None  # of its run
+        if lease is not None:
+            service.leases.take(lease)
+
+    def leave(self) -> None:
+        if self.lease is not None:
+            self.service.leases.give_back(self.lease)
+
+    def _borrow(self) -> tuple[Session, Idle | None]:
+        user = self.caller.user
+        if self.lease is None:
+            session, idle = self.service.sessions.lend(self._target.database, self.caller)
+        else:
+            session, idle = self.lease.session, None
+        backend, session.identity.exposed_schemas = session.backend, self._schemas
+        backend.protocol, backend.address, backend.trace_parent = "http", self._address, self._trace_parent
+        backend.subject = "" if user is None else user.label
+        return session, idle
+
+    def _give_back(self, session: Session, idle: Idle) -> None:
+        """An interrupt or a lack of memory may have come at any point, so such a session is not used again."""
+        if self.cancellation.is_cancelled or (self._budget is not None and self._budget.is_spent):
+            session.close()
+        else:
+            self.service.sessions.give_back(session, idle)
+
+    # ---------------------------------------------------------------- in the event loop
+
+    def try_at_once(self, work: SessionFunction[T | None]) -> T | None:
+        """work(session) in the event loop, which waits for no disk and no other node. None: it is left to run()."""
+        service = self.service
+        if (
+            self.lease is not None
+            or (self.caller.user is not None and self.ticket is None)  # its limits are applied on the way to a thread
+            or (service.host is not None and not service.host.is_current(self.term))
+            or not service.callers.knows(self.caller)
+        ):
+            return None
+        return self.in_loop(work)
+
+    def in_loop(self, work: SessionFunction[T | None]) -> T | None:
+        """try_at_once() without its conditions, for work whose result is only a hint: this node may be behind."""
+        began_s, idle = time.monotonic(), None
+        forbid_disk_reads(True)
+        thread.may_wait = False
+        try:
+            if self._target.is_named:
+                self._target.require(self.service.database.queries.tables.catalogs.local(), self.caller)
+            session, idle = self._borrow()
+            return work(session) if self._budget is None else run_within(self._budget, partial(work, session))
+        except AT_ONCE_ERRORS:
+            return None
+        finally:
+            thread.may_wait = True
+            forbid_disk_reads(False)
+            if idle is not None:
+                self._give_back(session, idle)
+            if self.ticket is not None:
+                self.ticket.charge(time.monotonic() - began_s)
+
+    # ---------------------------------------------------------------- in a thread
+
+    def run(self, work: SessionFunction[T], pipeline: Pipeline | None = None) -> T:
+        """work(session) within the request's budgets. With a `pipeline` the caller sees to it that this node is up to
+        date, and settles the pipeline afterwards."""
+        service, cancellation, near = self.service, self.cancellation, self.max_staleness_s
+        cancellation.check()
+        service.callers.require(self.caller)  # it may have waited for its turn
+        if pipeline is None:
+            term = service.require(
+                reads_anywhere=near is not None, max_staleness_s=near or 0, in_transaction=self.lease is not None
+            )
+            if self.term is not None and self.term.is_remote:  # a follower's WebSocket outlives its term
+                self.term = term
+        session, idle = self._borrow()
+        session.within, session.pipeline = cancellation, pipeline
+        if near is not None:
+            session.commits = OnlyReads()
+        service.working[cancellation] = session
+        try:
+            service.require_open()  # only now, so that close() either sees this request or stops it
+            self.effects = Effects(self.term)
+            # The context is for reads outside a statement, such as a document cursor's.
+            with (
+                self.effects.of(session, cancellation),
+                context.use(context.StatementContext(cancellation=cancellation)),
+            ):
+                if self._target.is_named:
+                    work = partial(self._in_target, work)
+                if self._budget is None:
+                    return work(session)
+                return run_budgeted(service.admission.watchdog, self._budget, cancellation, partial(work, session))
+        finally:
+            session.within = session.pipeline = None
+            del service.working[cancellation]
+            if idle is not None:
+                self._give_back(session, idle)
+
+    def _in_target(self, work: SessionFunction[T], session: Session) -> T:
+        if self.lease is None:
+            self._target.require(session.permanent_catalog(), self.caller)
+        with self._target.in_schema(session):
+            return work(session)
+
+    def run_with_turn(self, work: SessionFunction[T], turn: Turn | None) -> T:
+        """run(), which gives up the turn while it waits and when it ends."""
+        thread.on_wait = None if turn is None else turn.set_blocked
+        try:
+            return self.run(work)
+        finally:
+            if turn is not None:
+                turn.end()
+
+
+class SerialRun(Pipeline, Generic[T]):
+    """An execution as a job of serial.py. Its work is one transaction. `is_confirmed`: this node has shown that it is
+    up to date; otherwise it leads a cluster, and the majority for a commit of the same group shows it."""
+
+    has_run = is_delivered = needs_settling = False
+    on_step_aside: Slice | None = None
+    outcome: asyncio.Future[T | None] | None = None  # for a task that has been woken before the delivery
+    _result: T | None = None
+    _error: BaseException | None = None
+    _turn: Turn | None = None
+    _worked_s = 0.0
+
+    def __init__(self, execution: Execution, work: SessionFunction[T], kind: Hashable, is_confirmed: bool) -> None:
+        Pipeline.__init__(self, execution.service.database.store.engine)
+        self._execution, self._work, self.kind, self._is_confirmed = execution, work, kind, is_confirmed
+        self.woken: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        if execution.ticket is not None:
+            execution.ticket.hold()
+
+    def take_result(self) -> T | None:
+        """The result after the delivery; None if the job was declined. Raises the error of the work."""
+        result, error, self._result, self._error = self._result, self._error, None, None
+        if error is not None:
+            raise error
+        return result
+
+    # ---------------------------------------------------------------- for the executor
+
+    def may_start(self) -> bool:
+        return self._execution.service.limits.turns.has_room(self._execution.caller.is_reader)
+
+    def perform(self) -> None:
+        thread.on_wait, began_s = self._note_wait, time.monotonic()
+        try:
+            self._result = self._execution.run(self._work, self)
+        except BaseException as error:  # noqa: BLE001 - take_result() raises it
+            self._error = error
+        thread.on_wait, self._worked_s, self.has_run = None, time.monotonic() - began_s, True
+        self.needs_settling = not (self._is_confirmed and self.is_settled)
+
+    def note_aside(self) -> None:
+        caller = self._execution.caller
+        self._turn = Turn(self._execution.service.limits.turns, caller.is_reader, caller.user and caller.user.subject)
+        self._turn.set_blocked(False)
+
+    @staticmethod
+    def settle(jobs: Sequence[SerialRun[Any]]) -> None:
+        if (turn := jobs[0]._turn) is not None:  # then it is alone
+            turn.end()
+        errors = settle(jobs)
+        refusal: Exception | None = None
+        is_confirmed = False  # after all jobs before this one had read
+        for job, error in zip(reversed(jobs), reversed(errors), strict=True):
+            effects = job._execution.effects
+            if error is None and job.has_run and not (job._is_confirmed or is_confirmed):
+                if refusal is None and not (effects is not None and effects.are_any):
+                    refusal = job._refusal()
+                error, is_confirmed = refusal, refusal is None
+            if error is not None:
+                job._result, job._error = None, error
+
+    def deliver(self) -> None:
+        self.is_delivered, self.on_step_aside = True, None
+        if (ticket := self._execution.ticket) is not None:
+            ticket.release(self._worked_s)
+        if self.outcome is None:
+            self.wake()
+        elif self._error is None:
+            self.outcome.set_result(self.take_result())
+        else:
+            self.outcome.set_exception(self._error)
+
+    def wake(self) -> None:
+        if not self.woken.done():
+            self.woken.set_result(None)
+
+    # ---------------------------------------------------------------- for the session
+
+    def before_wait(self) -> None:
+        assert self.on_step_aside is not None
+        self.on_step_aside.step_aside()
+
+    def wait(self) -> None:
+        """Side effects follow, so a deposed leader must not go on."""
+        super().wait()
+        effects = self._execution.effects
+        if not (self._is_confirmed or (effects is not None and effects.are_any)):
+            self.before_wait()
+            if (refusal := self._refusal()) is not None:
+                raise refusal
+            self._is_confirmed = True
+
+    def _note_wait(self, is_blocked: bool) -> None:
+        self.before_wait()
+        assert self._turn is not None
+        self._turn.set_blocked(is_blocked)
+
+    def _refusal(self) -> Exception | None:
+        """ReadIndex after the read: None if a majority still follows this node in the request's term."""
+        try:
+            term = self._execution.service.require(in_transaction=True)
+        except Exception as error:  # noqa: BLE001 - the client gets it
+            return error
+        return None if term is self._execution.term else NotLeader("the leader was lost while the request ran")

@@ -1,0 +1,173 @@
+"""Serial execution with group commit, as in H-Store: short transactions run one after the other, so they neither
+conflict nor fight for the GIL, and one sync serves them all (core/query/sessions/pipelining.py).
+
+    event loop    reads requests | waits for the slice | reads, answers | waits | ...
+    a thread                     | job, job, job       | sync ... answers
+    another                                                             | job, job | sync ...
+
+A program's function may sleep or compute for ever, and no thread can be preempted. So jobs do not run in the loop's own
+thread, and the loop waits only so long. A job that outlasts that, or that begins to wait, *steps aside*: it keeps its
+thread, and the next slice takes another.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections import deque
+from collections.abc import Hashable, Sequence
+from contextlib import suppress
+from time import monotonic
+from typing import TYPE_CHECKING, Protocol
+
+from phantomdb.core.support.bounded import Bounded
+
+if TYPE_CHECKING:
+    from phantomdb.server.node.workers import Workers
+
+SLICE_S = 0.002  # after which a slice begins no further job
+STALL_S = 0.004  # for so long the loop waits for a slice
+PATIENCE_S = 0.05  # after which a request begins to watch its time limit and its client
+KINDS_MAX = 1000  # of slow jobs
+MOST_PASSED = 63  # jobs of a kind that are not tried in a slice, after one of them has stalled the loop
+
+
+class Job(Protocol):
+    """A request. `kind` is equal for jobs that are likely to take equally long."""
+
+    kind: Hashable
+    needs_settling: bool  # its outcome must wait for the disk or for other nodes
+    on_step_aside: Slice | None
+
+    def may_start(self) -> bool:
+        """Whether the limits of the server have room for it, should it step aside."""
+
+    def perform(self) -> None:
+        """Does the work, and keeps the outcome. It raises nothing."""
+
+    def note_aside(self) -> None:
+        """The job goes on beside others. Any thread may call this, once."""
+
+    @staticmethod
+    def settle(jobs: Sequence[Job]) -> None:
+        """Returns when the outcomes of these jobs may be shown. It raises nothing."""
+
+    def deliver(self) -> None:
+        """Hands over the outcome, in the loop's thread. Without perform(), the job has been declined."""
+
+    def wake(self) -> None:
+        """Called in the loop's thread after PATIENCE_S, also if the job has ended."""
+
+
+class SlowKinds:
+    """Exponential backoff for the kinds of jobs that stall the loop. A stall may also be the machine's fault, so the
+    first one has no consequence."""
+
+    def __init__(self) -> None:
+        self.backoffs: Bounded[Hashable, list[int]] = Bounded(KINDS_MAX)  # jobs to pass now, and after the next stall
+
+    def note_stall(self, kind: Hashable) -> None:
+        _, passed = self.backoffs.get(kind) or (0, 0)
+        self.backoffs.put(kind, [passed, min(2 * passed + 1, MOST_PASSED)])
+
+    def passes(self, kind: Hashable) -> bool:
+        """Whether the next job of the kind should have a thread of its own from the start."""
+        if (backoff := self.backoffs.get(kind)) is None or not backoff[0]:
+            return False
+        backoff[0] -= 1
+        return True
+
+
+class SerialExecutor:
+    """The queue of one event loop. Methods are for the loop's thread."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, threads: Workers, slow: SlowKinds) -> None:
+        self.loop, self.threads, self.slow = loop, threads, slow
+        self.queue: deque[Job] = deque()
+        self._is_due = False
+
+    def submit(self, job: Job) -> None:
+        """The job runs after this round of the loop, together with the others that the round has read."""
+        self.queue.append(job)
+        if not self._is_due:
+            self._is_due = True
+            self.loop.call_soon(self._run_slice)
+
+    def _run_slice(self) -> None:
+        current = Slice(self, self.queue.popleft())
+        self.threads.submit(current.run)
+        if not current.is_over.acquire(timeout=STALL_S):
+            current.step_aside(has_stalled=True)
+        self._is_due = bool(self.queue)
+        if self._is_due:
+            self.loop.call_soon(self._run_slice)
+        _deliver(current.ready)
+        if current.late:
+            self.loop.call_later(PATIENCE_S, _wake, current.late)
+
+
+class Slice:
+    """The jobs that one thread runs while the loop waits. Once it `is_over`, `ready` has the jobs whose outcome may be
+    shown, and `late` those that a thread delivers later."""
+
+    def __init__(self, executor: SerialExecutor, first: Job) -> None:
+        self._executor = executor
+        self._mutex = threading.Lock()  # guards the fields below, and the queue while the loop waits
+        self._running: Job | None = first  # None: it is over
+        self.ready: list[Job] = []
+        self.late: list[Job] = []
+        self.is_over = threading.Lock()
+        self.is_over.acquire()
+        self._first = first
+
+    def run(self) -> None:
+        queue, slow, job = self._executor.queue, self._executor.slow, self._first
+        deadline = monotonic() + SLICE_S
+        while True:
+            is_tried = job.may_start() and not (slow.backoffs and slow.passes(job.kind))
+            if is_tried:
+                job.on_step_aside = self
+                job.perform()
+            with self._mutex:
+                if self._running is None:
+                    unsettled = [job]
+                    break
+                if is_tried and slow.backoffs:
+                    slow.backoffs.pop(job.kind, None)
+                (self.late if job.needs_settling else self.ready).append(job)
+                if not queue or monotonic() > deadline:
+                    self._running, unsettled = None, self.late
+                    self.is_over.release()
+                    break
+                job = self._running = queue.popleft()
+        self._finish(unsettled)
+
+    def step_aside(self, *, has_stalled: bool = False) -> None:
+        """Ends the slice, and leaves its thread to the running job. Any thread may call this, and more than once."""
+        with self._mutex:
+            job, self._running = self._running, None
+            if job is None:
+                return
+            job.note_aside()
+            if has_stalled:
+                self._executor.slow.note_stall(job.kind)
+            if self.late:  # the job may be waiting for these very commits
+                self._executor.threads.submit(self._finish, self.late)
+            self.late = [*self.late, job]
+            self.is_over.release()
+
+    def _finish(self, jobs: list[Job]) -> None:
+        if jobs:
+            jobs[0].settle(jobs)
+            with suppress(RuntimeError):  # the loop has ended
+                self._executor.loop.call_soon_threadsafe(_deliver, jobs)
+
+
+def _deliver(jobs: list[Job]) -> None:
+    for job in jobs:
+        job.deliver()
+
+
+def _wake(jobs: list[Job]) -> None:
+    for job in jobs:
+        job.wake()

@@ -1,0 +1,53 @@
+"""A pool of sessions. A new session costs more than a short transaction, so a request borrows one that has served its
+caller's role before."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from phantomdb.core.support.bounded import Bounded
+
+if TYPE_CHECKING:
+    from phantomdb.core.database import Database
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.roles import AnyRole
+    from phantomdb.server.admission.authentication import Caller
+
+LOGINS_MAX = 256  # with idle sessions
+IDLE_MAX = 16  # sessions of one login
+Idle = list["Session"]
+
+
+class SessionPool:
+    """Any thread may call any method. A session has taken its role and its stored settings from the catalog, so it is
+    lent only while that catalog is the newest."""
+
+    def __init__(self, database: Database) -> None:
+        self._database, self._catalogs = database, database.queries.tables.catalogs
+        self._idle: Bounded[tuple[str, str, AnyRole, bool], tuple[int, Idle]] = Bounded(LOGINS_MAX)
+
+    def lend(self, database: str, caller: Caller) -> tuple[Session, Idle]:
+        """Returns a session that is as good as new, and the list for give_back()."""
+        claims = caller.claims if caller.user is None else caller.user.claims
+        login = database, caller.name, caller.role, claims is None
+        version = (self._catalogs.unchanged() or self._catalogs.local()).version
+        made_at, idle = self._idle.get(login) or (None, [])
+        if made_at != version:
+            _, idle = self._idle.put(login, (version, []))
+        try:
+            session = idle.pop()
+        except IndexError:
+            session = self._database.session(database, caller.name, caller.role, claims)
+            session.note_start()
+        else:
+            if claims is not None:
+                session.replace_claims(claims)
+        return session, idle
+
+    @staticmethod
+    def give_back(session: Session, idle: Idle) -> None:
+        """Ends whatever the borrower has left in the session."""
+        if len(idle) < IDLE_MAX and session.reset():
+            idle.append(session)
+        else:
+            session.close()
