@@ -26,6 +26,7 @@ from phantomdb.server.request_heads import RequestHeads
 if TYPE_CHECKING:
     import socket
     import ssl
+    from collections.abc import Awaitable, Callable
 
     from starlette.types import ASGIApp, Receive, Scope, Send
 
@@ -50,6 +51,7 @@ def http_config(app: ASGIApp, admission: Admission, tls: ssl.SSLContext | None =
         access_log=False,
         server_header=False,
         http="httptools",
+        interface="asgi3",
         timeout_keep_alive=IDLE_S,
         timeout_graceful_shutdown=options.shutdown_timeout_s,
         ws_max_size=limits.message_bytes,
@@ -99,17 +101,17 @@ class HttpConnections:
             self.open.discard(oldest)  # at once, or the new connection's request might find no room
             oldest.transport.close()
 
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+    def __call__(self, scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:
         if scope["type"] == "http":
-            await self._request(scope, receive, send)
-        elif scope["type"] == "websocket":
-            self._websockets += 1
-            try:
-                await self._app(scope, receive, send)
-            finally:
-                self._websockets -= 1
-        else:
+            return self._request(scope, receive, send)
+        return (self._websocket if scope["type"] == "websocket" else self._app)(scope, receive, send)
+
+    async def _websocket(self, scope: Scope, receive: Receive, send: Send) -> None:
+        self._websockets += 1
+        try:
             await self._app(scope, receive, send)
+        finally:
+            self._websockets -= 1
 
     async def _request(self, scope: Scope, receive: Receive, send: Send) -> None:
         app = PlainTextResponse("Service Unavailable", 503, {"connection": "close"}) if self._is_full else self._app
@@ -123,11 +125,36 @@ class HttpConnections:
             connection.end_request()
 
 
+class CorkedTransport:
+    """Write coalescing: uvicorn writes the head and the body of an answer separately, which costs both sides a second
+    system call. All else is the transport's own."""
+
+    def __init__(self, transport: asyncio.Transport) -> None:
+        self._transport, self._head = transport, b""
+        self.write: Callable[[bytes], None] = transport.write
+        self.is_closing = transport.is_closing
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(self._transport, name)
+
+    def cork(self) -> None:
+        """The next write waits for the one after it."""
+        self.write = self._hold
+
+    def _hold(self, head: bytes) -> None:
+        self._head, self.write = head, self._flush
+
+    def _flush(self, body: bytes) -> None:
+        self.write = self._transport.write
+        self._transport.write(self._head + body)
+
+
 class TimedHttpProtocol(asyncio.Protocol):
     """One connection: passes the transport's events on to uvicorn's protocol, and keeps the time limits."""
 
     head_timeout_s, read_timeout_s = HEAD_TIMEOUT_S, READ_TIMEOUT_S
     transport: asyncio.Transport
+    output: CorkedTransport
 
     def __init__(self, inner: asyncio.Protocol, connections: HttpConnections) -> None:
         self._inner, self._connections = inner, connections
@@ -141,9 +168,9 @@ class TimedHttpProtocol(asyncio.Protocol):
     # ---- requests --------------------------------------------------------------------------------
 
     def begin_request(self, scope: Scope) -> None:
-        self._state = scope.setdefault("state", {})
-        scope["state"]["has_arrived"] = not self._heads.is_in_body  # then reading its body needs no timer
-        scope["state"]["connection"] = self
+        state = self._state = scope.setdefault("state", {})
+        state["has_arrived"] = not self._heads.is_in_body  # then reading its body needs no timer
+        state["connection"] = self
 
     @cached_property
     def is_own_user(self) -> bool:
@@ -174,7 +201,8 @@ class TimedHttpProtocol(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
-        self._inner.connection_made(transport)
+        self.output = CorkedTransport(self.transport)
+        self._inner.connection_made(cast(asyncio.Transport, self.output))
         self._connections.add(self)
         self._head_timer = self._timer(self.head_timeout_s)
 
@@ -188,7 +216,8 @@ class TimedHttpProtocol(asyncio.Protocol):
         if self.transport.get_protocol() is not self:  # a WebSocket's protocol has taken over
             self._forget()
         elif not self._heads.pending_bytes:
-            self._stop_head_timer()
+            if self._head_timer is not None:
+                self._stop_head_timer()
         elif self._heads.pending_bytes > HEAD_BYTES_MAX:
             self.transport.abort()
         elif self._head_timer is None:

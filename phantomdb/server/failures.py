@@ -35,6 +35,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 
+CLIENT_LEFT = 499  # nginx's status for this
 RETRY_AFTER_S = 1
 
 

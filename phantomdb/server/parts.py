@@ -1,7 +1,7 @@
 """The application: every part of the server in one place.
 
-A part is either a module with OPERATIONS (operations.py), or one of PARTS, whose `routes(service)` returns Starlette
-routes for anything but a plain request and answer, such as WebSockets and files. Every part reaches the data through
+A part is either a module with OPERATIONS (operations.py), or has Starlette routes of its own for anything but a plain
+request and answer, such as WebSockets and files. Every part reaches the data through
 `service.run`, which checks the caller.
 """
 
@@ -32,7 +32,7 @@ from phantomdb.server.admission.admission import Admission
 from phantomdb.server.backups import operations as backup
 from phantomdb.server.cluster import operations as cluster
 from phantomdb.server.cluster.relay import Relay
-from phantomdb.server.graphql import http as graphql
+from phantomdb.server.graphql.http import GraphqlEndpoint
 from phantomdb.server.guard import Guard
 from phantomdb.server.lifetime import Lifetime
 from phantomdb.server.options import ServerOptions
@@ -69,8 +69,6 @@ class RouteProvider(Protocol):
 
 
 PREFLIGHT_S = 600  # how long a browser caches a CORS preflight
-CLIENT_LEFT = 499  # nginx's status for this
-PARTS: tuple[RouteProvider, ...] = (graphql, console)  # their few routes are tried first, one by one
 OPERATIONS = (
     *health.OPERATIONS,
     *sql.OPERATIONS,
@@ -132,9 +130,11 @@ def application_of(
         finally:
             await asyncio.to_thread(lifetime.close)
 
+    graphql = GraphqlEndpoint(service)
     app = Starlette(
         routes=[
-            *(route for part in PARTS for route in part.routes(service)),
+            *graphql.routes,
+            *console.routes(service),
             *routes(with_description(OPERATIONS)),
             *_routes_of_frontends(service),
         ],
@@ -144,6 +144,7 @@ def application_of(
             Middleware(DatabasePaths),
             Middleware(Guard, service=service),
             *([] if host is None else [Middleware(Relay, host=host)]),
+            Middleware(graphql.first),
         ],
         lifespan=lifespan,
         exception_handlers={
@@ -238,7 +239,7 @@ async def _not_routed(_request: Request, error: Exception) -> Response:
 
 async def _left(_request: Request, _error: Exception) -> Response:
     """The client is gone; the status is for the log."""
-    return Response(status_code=CLIENT_LEFT)
+    return Response(status_code=failures.CLIENT_LEFT)
 
 
 async def _broken(_request: Request, _error: Exception) -> Response:

@@ -145,7 +145,7 @@ class Service:
 
     def caller(self, connection: HTTPConnection) -> Caller:
         """The request's caller. Raises Unauthorized, Forbidden, or CorruptionError if the keys cannot be read."""
-        caller: Caller | PhantomError = connection.state.caller
+        caller: Caller | PhantomError = connection.scope["state"]["caller"]
         if isinstance(caller, PhantomError):
             raise caller
         if caller.user is None:
@@ -198,7 +198,7 @@ class Service:
         caller, state = self.caller(request), request.scope["state"]
         if (earlier := state.get("ticket")) is not None:  # a cluster has begun the request again
             earlier.close()
-        state["ticket"] = ticket = await self.ticket(caller)
+        state["ticket"] = ticket = None if caller.user is None else await self.ticket(caller)
         TICKET.set(ticket)
         return caller
 
@@ -244,7 +244,7 @@ class Service:
         future.add_done_callback(lambda _: account())
         return await self.result_of(future, cancellation, never, self.timeout_s(caller), may_write=False)
 
-    async def run(
+    def run(
         self,
         request: Request,
         work: SessionFunction[T],
@@ -252,7 +252,7 @@ class Service:
         *,
         at_once: SessionFunction[T | None] | None = None,
         kind: Hashable = None,
-    ) -> T:
+    ) -> Coroutine[Any, Any, T]:
         """Run work(session) in a thread, for the caller of a request whose body has been read. `limit_s` overrides the
         request timeout. Raises the errors of `work`, Unauthorized, Forbidden, Overloaded, StatementTimeout, and
         StatementCancelled if the client has left.
@@ -262,7 +262,7 @@ class Service:
         None, and runs in turn with others unless work of that kind has been slow."""
         caller = self.caller(request)
         lease = self.leases.named(request, caller)
-        return await self.run_for(caller, work, partial(left, request), lease, limit_s, at_once=at_once, kind=kind)
+        return self.run_for(caller, work, partial(left, request), lease, limit_s, at_once=at_once, kind=kind)
 
     async def run_for(
         self,

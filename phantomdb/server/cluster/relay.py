@@ -22,7 +22,7 @@ import asyncio
 import re
 import ssl
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -105,16 +105,18 @@ class Relay:
         self._succession, self._subscribers = Succession(), Subscribers()
         self._trusted_ns = 0  # mtime of the trusted certificate
 
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+    def __call__(self, scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:
         if scope["type"] == "lifespan":
-            await self._app(scope, receive, partial(self._send_of_lifespan, send))
-            return
+            return self._app(scope, receive, partial(self._send_of_lifespan, send))
+        if (member := self._host.member) is None:
+            return self._app(scope, receive, send)
         MAX_STALENESS_S.set(None)  # a request may inherit the context of the one before it
         TERM.set(None)
-        member, path = self._host.member, scope["path"]
-        if member is None or path in OWN or path.startswith("/console/"):
-            await self._app(scope, receive, send)
-            return
+        if (path := scope["path"]) in OWN or path.startswith("/console/"):
+            return self._app(scope, receive, send)
+        return self._relay(member, scope, receive, send)
+
+    async def _relay(self, member: MemberView, scope: Scope, receive: Receive, send: Send) -> None:
         try:
             await self._route(member, scope, receive, send)
         except ClientDisconnect:

@@ -15,12 +15,12 @@ The GraphQL frontend writes the bytes of the answer. websocket.py serves WebSock
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterable
-from functools import partial
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
-from starlette.requests import Request
+from starlette.requests import ClientDisconnect, Request
 from starlette.responses import RedirectResponse, Response, StreamingResponse
 from starlette.routing import BaseRoute, Route, WebSocketRoute
 from starlette.websockets import WebSocket
@@ -36,7 +36,10 @@ from phantomdb.server.routes.bodies import body_of, decode_typed
 from phantomdb.server.users.tickets import open_ticket
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.graphql.frontend import GraphqlResult
+    from starlette.types import ASGIApp, Receive, Scope, Send
+
+    from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSubscription
+    from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.service import Service
 
 PATH = "/graphql"
@@ -46,6 +49,9 @@ KEEP_ALIVE_S = 12.0  # of silence in an event stream; proxies close idle connect
 JSON, RESPONSE, EVENTS = "application/json", "application/graphql-response+json", "text/event-stream"
 _UNBUFFERED = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # the second is for nginx
 _COMPLETE = b"event: complete\ndata:\n\n"
+_CONTENT_TYPES = {name: (b"content-type", name.encode()) for name in (JSON, RESPONSE)}
+_UNREADABLE = msgspec.DecodeError, msgspec.ValidationError, UnicodeDecodeError, RecursionError
+_NO_REQUEST = "this is not a GraphQL over HTTP request"
 _MEANT = {"*/*": JSON, "application/*": JSON, JSON: JSON, RESPONSE: RESPONSE, "text/*": EVENTS, EVENTS: EVENTS}
 
 
@@ -57,59 +63,95 @@ class Malformed(RequestError):
     code, status = "malformed_request", 400
 
 
-def routes(service: Service) -> Iterable[BaseRoute]:
-    requests = GraphqlRequests(service)
+class GraphqlEndpoint:
+    """An ASGI application, so that its requests need not pass Starlette's router and wrappers: see first()."""
 
-    async def answer(request: Request) -> Response:
-        if (
-            request.method == "GET"
-            and "query" not in request.query_params
-            and ("text/html" in request.headers.get("accept", ""))
-            and "has_no_pages" not in request.scope["state"]
-        ):
-            return RedirectResponse("../graphiql" if request.url.path.endswith("/") else "graphiql", 303)  # a browser
-        media_type = answer_type(request.headers.get("accept", ""))
+    def __init__(self, service: Service) -> None:
+        self._service, self._requests = service, GraphqlRequests(service)
+        self.routes: list[BaseRoute] = [
+            route
+            for path in (PATH, f"{PATH}/")
+            for route in (Route(path, self, methods=["GET", "POST"]), WebSocketRoute(path, self._connect))
+        ]
+
+    def first(self, app: ASGIApp) -> ASGIApp:
+        """The middleware that matches the first of `routes`, and leaves all other requests to `app`."""
+
+        def matched(scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:
+            if scope.get("method") != "POST" or scope["path"] != scope.get("root_path", "") + PATH:
+                return app(scope, receive, send)
+            scope["route"] = self.routes[0]
+            return self(scope, receive, send)
+
+        return matched
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        request, state, service = Request(scope, receive), scope["state"], self._service
+        accept, is_post = state["headers"].get("accept", ""), scope["method"] == "POST"
+        if scope["method"] == "GET" and "text/html" in accept and _asks_for_page(request):
+            await RedirectResponse("../graphiql" if scope["path"].endswith("/") else "graphiql", 303)(
+                scope, receive, send
+            )
+            return
+        media_type = answer_type(accept)
         try:
             if media_type is None:
                 raise NotAcceptable
-            request.state.admits_users = True
+            state["admits_users"] = True
             caller = await service.admit(request)
-            operation = await _read(service, request)
+            operation = await _posted(service, request, caller) if is_post else _in_url(request)
             if isinstance(operation, list):
-                return await batch(request, operation)
-            offer = request.scope["state"].get("offer") if request.method == "POST" else None
-            if offer is not None and (hash_slot := requests.hash_slot_of(caller, operation)) is not None:
-                request.state.failed = partial(_failed, media_type=media_type)  # for the errors of the relay
-                offer(hash_slot, False)  # to the relay of a sharded cluster, which raises if another node answers
-            begun = await requests.begin(
-                partial(service.run, request), caller, operation, may_change=request.method == "POST"
-            )
-            if isinstance(begun, Subscription):  # the one type that can carry it, however little the client likes it
-                media_type = answer_type(request.headers.get("accept", ""), {EVENTS}) or media_type
-            if media_type == EVENTS and not isinstance(begun, Subscription):  # no stream, so a user's ticket stays
-                return Response(_next_event(begun.json) + _COMPLETE, 200, _UNBUFFERED, EVENTS)
-            if media_type == EVENTS:
-                request.scope["state"]["is_endless"] = True
-                return StreamingResponse(_events(requests.results(begun, caller)), 200, _UNBUFFERED, EVENTS)
-            if isinstance(begun, Subscription):
+                response = await self._batch(request, operation)
+            else:
+                if is_post and "offer" in state:
+                    self._offer(state, caller, operation, media_type)
+                begun = await self._requests.begin(partial(service.run, request), caller, operation, may_change=is_post)
+                if media_type != EVENTS and not isinstance(begun, Subscription) and not begun.errors:
+                    headers = [(b"content-length", b"%d" % len(begun.json)), _CONTENT_TYPES[media_type]]
+                    await send({"type": "http.response.start", "status": 200, "headers": headers})
+                    await send({"type": "http.response.body", "body": begun.json})
+                    return
+                response = self._response(state, caller, begun, media_type)
+        except PhantomError as error:
+            response = _failed(error, media_type)
+        except ClientDisconnect:
+            response = Response(status_code=failures.CLIENT_LEFT)
+        await response(scope, receive, send)
+
+    def _offer(self, state: dict[str, Any], caller: Caller, operation: GraphqlRequest, media_type: str) -> None:
+        """Tells the relay of a sharded cluster the hash slot of a mutation. The relay raises if another node answers."""
+        if (hash_slot := self._requests.hash_slot_of(caller, operation)) is not None:
+            state["failed"] = partial(_failed, media_type=media_type)  # for the errors of the relay
+            state["offer"](hash_slot, False)
+
+    def _response(
+        self, state: dict[str, Any], caller: Caller, begun: GraphqlResult | GraphqlSubscription, media_type: str
+    ) -> Response:
+        """For a subscription, a result with errors, or one as an event. Raises NotAcceptable."""
+        if isinstance(begun, Subscription):  # events are the one type that can carry it, however little they are liked
+            if answer_type(state["headers"].get("accept", ""), (EVENTS,)) != EVENTS:
                 begun.close()
                 raise NotAcceptable
-        except PhantomError as error:
-            return _failed(error, media_type)
+            state["is_endless"] = True
+            return StreamingResponse(_events(self._requests.results(begun, caller)), 200, _UNBUFFERED, EVENTS)
+        if begun.errors:
+            state["error"] = begun.errors[0].get("extensions", {}).get("code", "error")
+        if media_type == EVENTS:  # no stream, so a user's ticket stays
+            return Response(_next_event(begun.json) + _COMPLETE, 200, _UNBUFFERED, EVENTS)
         status = 200
         if was_refused(begun):
             status = 405 if _is_mutation_by_get(begun) else 400 if media_type == RESPONSE else 200
         return Response(begun.json, status, {"Allow": "POST"} if status == 405 else None, media_type)
 
-    async def batch(request: Request, operations: list[GraphqlRequest]) -> Response:
+    async def _batch(self, request: Request, operations: list[GraphqlRequest]) -> Response:
         """A list is no GraphQL response, so it has that media type only for a client that accepts no plain JSON."""
         accept = request.headers.get("accept", "")
-        media_type = answer_type(accept, {JSON}) or answer_type(accept, {RESPONSE})
+        media_type = answer_type(accept, (JSON,)) or answer_type(accept, (RESPONSE,))
         if media_type is None:
             raise NotAcceptable(f"the answer to a batch is {JSON}")
         parts: list[bytes] = []
         for operation in operations:
-            parts += [b"," if parts else b"[", await in_list(request, operation, is_first=not parts)]
+            parts += [b"," if parts else b"[", await self._in_list(request, operation, is_first=not parts)]
             await asyncio.sleep(0)  # brief queries wait for nothing, and a batch of them would hold up other requests
         parts.append(b"]")
         size = sum(map(len, parts))
@@ -117,13 +159,14 @@ def routes(service: Service) -> Iterable[BaseRoute]:
             return Response(b"".join(parts), media_type=media_type)
         return StreamingResponse(_each(parts), headers={"Content-Length": str(size)}, media_type=media_type)
 
-    async def in_list(request: Request, operation: GraphqlRequest, *, is_first: bool) -> bytes:
+    async def _in_list(self, request: Request, operation: GraphqlRequest, *, is_first: bool) -> bytes:
         try:
             if not is_first and (ticket := open_ticket()) is not None:
                 ticket.allowance.count_request()
                 if ticket.budget.used_bytes > ticket.budget.limit_bytes // 2:  # by the answers so far
                     raise refusal(ticket.budget)
-            begun = await requests.begin(partial(service.run, request), service.caller(request), operation)
+            service = self._service
+            begun = await self._requests.begin(partial(service.run, request), service.caller(request), operation)
             if isinstance(begun, Subscription):
                 begun.close()
                 raise NotAcceptable
@@ -131,15 +174,14 @@ def routes(service: Service) -> Iterable[BaseRoute]:
             return msgspec.json.encode({"errors": errors_of(error)})
         return begun.json
 
-    async def connect(socket: WebSocket) -> None:
+    async def _connect(self, socket: WebSocket) -> None:
         socket.state.admits_users = True
-        await GraphqlSocket(service, requests, socket).serve()
+        await GraphqlSocket(self._service, self._requests, socket).serve()
 
-    return [
-        route
-        for path in (PATH, f"{PATH}/")
-        for route in (Route(path, answer, methods=["GET", "POST"]), WebSocketRoute(path, connect))
-    ]
+
+def _asks_for_page(request: Request) -> bool:
+    """Whether a browser has come without a query, to a server that has pages."""
+    return "query" not in request.query_params and "has_no_pages" not in request.scope["state"]
 
 
 async def _each(parts: list[bytes]) -> AsyncIterator[bytes]:
@@ -159,22 +201,33 @@ def _failed(error: PhantomError, media_type: str | None) -> Response:
     return Response(body, answer.status_code, more, RESPONSE if media_type == RESPONSE else JSON)
 
 
-async def _read(service: Service, request: Request) -> GraphqlRequest | list[GraphqlRequest]:
-    """Raises Malformed, WrongMediaType, and the errors of reading the body."""
+def _in_url(request: Request) -> GraphqlRequest:
+    """Raises Malformed."""
     try:
-        if request.method != "POST":
-            parameters: dict[str, Any] = {name: value for name, value in request.query_params.items() if value}
-            for name in parameters.keys() & {"variables", "extensions"}:
-                parameters[name] = decode_typed(_value_decoder, parameters[name].encode())
-            return msgspec.convert(parameters, GraphqlRequest)
-        media_type, _, parameter = request.headers.get("content-type", "").lower().partition(";")
-        charset = parameter.strip().removeprefix("charset=").strip('"')
-        if media_type.strip() != JSON or charset not in ("", "utf-8", "utf8"):
-            raise WrongMediaType
-        text = await body_of(request)
-        return await service.decoded(service.caller(request), partial(decode_typed, _decoder, text), len(text))
-    except (msgspec.DecodeError, msgspec.ValidationError, UnicodeDecodeError, RecursionError) as error:
-        raise Malformed(f"this is not a GraphQL over HTTP request: {error}") from None
+        parameters: dict[str, Any] = {name: value for name, value in request.query_params.items() if value}
+        for name in parameters.keys() & {"variables", "extensions"}:
+            parameters[name] = decode_typed(_value_decoder, parameters[name].encode())
+        return msgspec.convert(parameters, GraphqlRequest)
+    except _UNREADABLE as error:
+        raise Malformed(f"{_NO_REQUEST}: {error}") from None
+
+
+async def _posted(service: Service, request: Request, caller: Caller) -> GraphqlRequest | list[GraphqlRequest]:
+    """Raises Malformed, WrongMediaType, and the errors of reading the body."""
+    if not _is_json(request.scope["state"]["headers"].get("content-type", "")):
+        raise WrongMediaType
+    text = await body_of(request)
+    try:
+        return await service.decoded(caller, partial(decode_typed, _decoder, text), len(text))
+    except _UNREADABLE as error:
+        raise Malformed(f"{_NO_REQUEST}: {error}") from None
+
+
+@lru_cache(64)
+def _is_json(content_type: str) -> bool:
+    media_type, _, parameter = content_type.lower().partition(";")
+    charset = parameter.strip().removeprefix("charset=").strip('"')
+    return media_type.strip() == JSON and charset in ("", "utf-8", "utf8")
 
 
 _value_decoder = msgspec.json.Decoder()
@@ -183,7 +236,8 @@ _decoder = msgspec.json.Decoder(
 )
 
 
-def answer_type(accept: str, offered: Collection[str] = (JSON, RESPONSE, EVENTS)) -> str | None:
+@lru_cache(64)
+def answer_type(accept: str, offered: tuple[str, ...] = (JSON, RESPONSE, EVENTS)) -> str | None:
     """The media type that an Accept header prefers, the first among equals; None if it accepts none that is offered."""
     if not accept.strip():
         return JSON

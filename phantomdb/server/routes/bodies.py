@@ -13,7 +13,7 @@ import json.scanner
 from typing import Any, TypeVar
 
 import msgspec
-from starlette.requests import Request
+from starlette.requests import ClientDisconnect, Request
 
 from phantomdb.core._ext.text.json_fractions import long_fractions
 from phantomdb.core.support.budgets import current_budget
@@ -24,11 +24,13 @@ MANY_VALUES = 100_000  # a decoder in C takes about 10 ms for so many
 
 
 async def body_of(request: Request) -> bytearray:
-    """Unlike Request.body() it makes no copy, and the request does not keep the result."""
+    """Unlike Request.body() it makes no copy, and the request does not keep the result. Raises ClientDisconnect."""
     text = bytearray()
-    async for piece in request.stream():
-        text += piece
-    return text
+    while (message := await request.receive())["type"] == "http.request":
+        text += message.get("body", b"")
+        if not message.get("more_body", False):
+            return text
+    raise ClientDisconnect
 
 
 class _InPython(json.JSONDecoder):

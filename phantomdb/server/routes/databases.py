@@ -10,7 +10,7 @@ databases alike. `raw_path` keeps it, and that is what the relay sends to anothe
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Awaitable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, NamedTuple
@@ -112,7 +112,7 @@ class DatabasePaths:
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
 
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+    def __call__(self, scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:
         target = _MAIN  # set in any case: a request may inherit the context of the one before it
         if PREFIX in (path := scope.get("path", "")):
             root = scope.get("root_path", "")
@@ -121,7 +121,7 @@ class DatabasePaths:
                 target = Target(unquote(match["database"]), match["schema"] and unquote(match["schema"]), True)
                 scope = {**scope, "path": root + unquote(match["route"])}
         TARGET.set(target)
-        await self._app(scope, receive, send)
+        return self._app(scope, receive, send)
 
 
 def _escaped(path: str, raw_path: bytes, depth: int) -> str:

@@ -114,7 +114,7 @@ class Leases:
 
     def named(self, request: Request, caller: Caller) -> Lease | None:
         """The lease that a request names, if any. Raises NotFound, also if it is of another database."""
-        if (token := request.headers.get(HEADER)) is None:
+        if (token := request.scope["state"]["headers"].get(HEADER)) is None:
             return None
         lease = self.find(token, caller)
         if (name := lease.session.name) != TARGET.get().database:
