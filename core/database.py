@@ -16,7 +16,7 @@ from phantomdb.core.errors import DatabaseClosed, InvalidArgument
 from phantomdb.core.instance import MEMORY, Use, use
 from phantomdb.core.methods import SessionMethods
 from phantomdb.core.options import Options
-from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role, claims_text, role_named
+from phantomdb.core.roles import OWNER, AnyRole, Role, claims_text, role_named
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, TransactionKeyValue, run
@@ -188,10 +188,7 @@ class Database(Resource, SessionMethods):
         role = role_named(role)
         user = user if user is not None else role if isinstance(role, str) else OWNER
         session = methods.ProgramSession(self, self.name if name is None else name, user, role)
-        if claims is not None:
-            session.settings.values[CLAIMS] = claims_text(claims)
-            session.backend.is_user = True
-        session.take_stored_settings()
+        session._log_in(None if claims is None else claims_text(claims))
         return session
 
     def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:

@@ -181,7 +181,7 @@ class GraphqlSession:
             self._limits = limits
 
     def reset(self) -> None:
-        """Returns to the limits and the stored operations of the database, for Session.reset()."""
+        """Returns to the limits and the stored operations of the database, for PooledSession.reset()."""
         self._limits = self._stored = None
 
     def restrict(self, limits: Limits) -> None:

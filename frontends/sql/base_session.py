@@ -89,7 +89,7 @@ class BaseSqlSession(ABC):
         self._orders = self._plans.orders
 
     def reset(self) -> None:
-        """Forgets PREPARE and setseed(), for Session.reset()."""
+        """Forgets PREPARE and setseed(), for PooledSession.reset()."""
         self.prepared.clear()
         self.session.configuration, self.configuration.chance = self.configuration, None
 

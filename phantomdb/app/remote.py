@@ -54,6 +54,8 @@ class RemoteService(Service):
     """`has_code`: the App has more than a login hook and limits, so the server must run it too. Raises
     InvalidArgument, FeatureNotSupported and the errors of connect()."""
 
+    has_rows = False
+
     def __init__(self, app: Application, remote: DatabaseMethods, options: ServerOptions, *, has_code: bool) -> None:
         if given := [name for name in _NEED_THE_ENGINE if getattr(options, name)]:
             raise FeatureNotSupported(f"{given[0]} needs a database from open() or connect(attach=True)")

@@ -33,7 +33,7 @@ from phantomdb.core.errors.statements import (
     StatementCancelled,
     StatementTimeout,
 )
-from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.protocol.errors import AnswerLost, Overloaded, Unauthorized
 
 CLIENT_LEFT = 499  # nginx's status for this
 RETRY_AFTER_S = 1
@@ -99,6 +99,7 @@ _STATUSES: tuple[tuple[type[PhantomError], int], ...] = (
     (CommitUnknown, 504),
     (InsufficientPrivilege, 403),
     (RetryableConflict, 409),
+    (AnswerLost, 409),
     (LockNotAvailable, 409),
     (StatementTimeout, 504),
     (StatementCancelled, 503),

@@ -36,6 +36,7 @@ from phantomdb.server.graphql.http import GraphqlEndpoint
 from phantomdb.server.guard import Guard
 from phantomdb.server.lifetime import Lifetime
 from phantomdb.server.options import ServerOptions
+from phantomdb.server.requests.idempotency import Idempotency
 from phantomdb.server.routes import (
     access,
     catalog,
@@ -144,6 +145,7 @@ def application_of(
             Middleware(DatabasePaths),
             Middleware(Guard, service=service),
             *([] if host is None else [Middleware(Relay, host=host)]),
+            Middleware(Idempotency, service=service),
             Middleware(graphql.first),
         ],
         lifespan=lifespan,

@@ -54,6 +54,7 @@ if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
+    from phantomdb.frontends.graphql.frontend import GraphqlSession
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.cluster.member import Member
@@ -79,6 +80,8 @@ def nothing() -> None:
 class Service:
     """The state of one application: `request.app.state.service`. Everything but `work` runs in the event loop."""
 
+    has_rows = True  # False: its database only stands in for that of another process
+
     def __init__(self, database: Database, admission: Admission, host: Host | None = None) -> None:
         self.database, self.admission = database, admission
         database.store.key_names = admission.keys.names
@@ -95,6 +98,7 @@ class Service:
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-request")
         self.sessions, self._queued_max = SessionPool(database), self.limits.queue + self.limits.turns.limit
         self._slice_threads, self._slow = Workers("phantomdb-request"), SlowKinds()
+        self._commits_here = self.has_rows and not database.store.is_attached
         self._of_loop = threading.local()  # its SerialExecutor; a test client has a loop for each request
         hook = login_hook_of(database)
         self.login = hook and Login(hook, self._with_context, self.limits.request_timeout_s)
@@ -134,6 +138,11 @@ class Service:
         return self.host.require(
             reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s, in_transaction=in_transaction
         )
+
+    def graphql(self, session: Session) -> GraphqlSession:
+        """What runs a GraphQL request of this session."""
+        graphql: GraphqlSession = session.frontend("graphql")
+        return graphql
 
     def _with_context(self, function: Callable[[Context], T]) -> T:
         """For the login hook: the admin's transaction that only reads, which a follower can run too."""
@@ -315,8 +324,8 @@ class Service:
     ) -> SerialRun[T] | None:
         """Queues work that may run in turn with others. Work that must ask other nodes as it goes may not, nor that of
         a transaction which others may be waiting for. Raises Overloaded and DatabaseClosed."""
-        host, store = self.host, self.database.store
-        if execution.lease is not None or store.is_attached or (execution.caller.user and execution.ticket is None):
+        host = self.host
+        if not self._commits_here or execution.lease is not None or (execution.caller.user and not execution.ticket):
             return None
         if host is not None and not host.may_read_first(execution.term):
             return None

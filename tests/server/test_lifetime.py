@@ -134,7 +134,7 @@ def test_options_that_cannot_hold_are_named_at_once(caplog: pytest.LogCaptureFix
 
 
 def test_pages_follow_each_other_where_each_request_has_a_loop_of_its_own(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("phantomdb.server.service.LOOK_S", 60)
+    monkeypatch.setattr("phantomdb.server.requests.flows.LOOK_S", 60)
     with phantomdb.open(":memory:") as db:
         client = client_of(application(db))
         first = asyncio.run(client.post("/sql", json={"sql": "VALUES (1), (2)", "limit": 1})).json()

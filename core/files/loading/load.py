@@ -188,7 +188,8 @@ def _load_alone(
     if count <= FEW_ROWS and size <= FEW_BYTES:
         return _commit_insert(session, number, columns, few)
     whole, store = Rereading(chain(few, pending), lambda: _stoppable(batches)), session.engine.store
-    if is_free and store.replica is None and store.engine.routing is None and not store.is_attached:
+    is_local = store.replica is None and store.engine.routing is None and not store.is_attached
+    if is_free and is_local and not session.needs_receipt:
         with _transaction(session):
             if session.run_statement(lambda rows: _may_ingest(rows.unguarded, number), writes=False):
                 with contextlib.suppress(RetryableConflict):  # it has left nothing, and an insert can wait

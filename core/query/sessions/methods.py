@@ -18,7 +18,7 @@ from phantomdb.core.query.sessions.program_transactions import (
     SessionTransaction,
 )
 from phantomdb.core.query.sessions.session import Session
-from phantomdb.core.roles import Role
+from phantomdb.core.roles import CLAIMS, Role
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, KeyTransaction, finished, run
 
@@ -36,6 +36,12 @@ T = TypeVar("T")
 class ProgramSession(Session, SessionMethods):
     """Has the methods of Database for queries, transactions and feeds, each with the session's role and settings. One
     thread at a time may use it."""
+
+    def _log_in(self, claims: str | None) -> None:
+        """Gives a new session its stored settings, and the claims of an application's user if there are any."""
+        if claims is not None:
+            self.settings.values[CLAIMS], self.backend.is_user = claims, True
+        self.take_stored_settings()
 
     @property
     def kv(self) -> SessionKeyValue:

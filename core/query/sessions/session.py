@@ -856,31 +856,6 @@ class Session(SessionState):
                 partial(definitions.drop_temporary, self), writes=False
             )  # a transaction that only reads may do it, too
 
-    def reset(self) -> bool:
-        """Returns the session to its note_start(), for a pool. False: it has state that only close() ends. A frontend
-        without a method reset() is started anew at its next use."""
-        backend, identity, (login, settings) = self.backend, self.identity, self._start_state
-        if self.temporary.are_used or backend.listener or identity.login != login or self.savepoint_guards:
-            return False
-        if self.transaction_state.transaction is not None:
-            if not self.transaction_state.is_owned:
-                return False
-            self.rollback()
-        self.advisory_holder.release_all()
-        if self.settings.snapshot() != settings or identity.definer is not None:
-            identity.definer = None
-            self.settings.restore(settings)
-        self.cursors, self.sequence_values = {}, {}
-        self.commits = self.configuration = backend.last = backend.fast_text = None
-        backend.query_text, backend.is_terminated = "", False
-        self.notices.clear()
-        for name, language in list(self._frontends.items()):
-            if (reset := getattr(language, "reset", None)) is None:
-                del self._frontends[name]
-            else:
-                reset()
-        return True
-
     def close(self) -> None:
         """Rolls back the open transaction, releases advisory locks and drops temporary objects. In a forked child it
         does nothing: they are the parent's."""

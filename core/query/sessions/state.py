@@ -28,7 +28,7 @@ from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
 from phantomdb.core.query.sessions.settings import Notices, Scope, Settings, SettingsSnapshot, plpgsql_options
 from phantomdb.core.query.sessions.transaction_state import TransactionState
-from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role
+from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support.bounded import Bounded
@@ -86,6 +86,7 @@ class SessionState(SessionFields):
     defines_concurrently = False  # the running definition says CONCURRENTLY
     is_repeated = False  # `commits` makes the call again, after a conflict
     known_answer: bytes | None = None  # of a call whose commit cannot be deferred, for `commits` to store with it
+    needs_receipt = False  # `commits` adds a row to each change, so no load may pass it by
     has_row_work = False  # the last attempt has worked on so many rows, or so long, that the next keeps writers out
     has_run_set = False  # since a server has last told its client the settings; the values may be the same
     settings: Settings
@@ -221,16 +222,6 @@ class SessionState(SessionFields):
         self.identity.copy_from(other.identity)
         if settings is not None:
             self.settings.restore(replace(settings, channels=self.settings.channels))
-
-    def note_start(self) -> None:
-        """Records a new session's login and settings, to which Session.reset() returns."""
-        self._start_state = self.identity.login, self.settings.snapshot()
-
-    def replace_claims(self, claims: str) -> None:
-        """Gives a session that was opened for one user of an application to another, after Session.reset()."""
-        if claims != self.settings.values[CLAIMS]:
-            self.settings.values[CLAIMS] = self._start_state[1].values[CLAIMS] = claims
-            self.identity.policy_values = {}
 
     @property
     def visibility(self) -> Hashable:

@@ -40,6 +40,7 @@ from phantomdb.server.cluster.succession import Subscribers, Succession, term_of
 from phantomdb.server.cluster.upstream import Upstreams
 from phantomdb.server.delivery import LOST, Delivery
 from phantomdb.server.requests.execution import MAX_STALENESS_S, TERM
+from phantomdb.server.requests.idempotency import has_key
 from phantomdb.server.requests.serial import PATIENCE_S
 
 if TYPE_CHECKING:
@@ -74,8 +75,10 @@ _OF_CONNECTION = {
     b"date",
     PASSED_ON,
 }
-CONFLICT, UNAVAILABLE = 409, 503
-_NOT_LEADER = re.compile(rb'\{"error":\{"code":"not_leader"')  # how failures.answer() begins
+CONFLICT, UNAVAILABLE, TIMEOUT = 409, 503, 504
+# How failures.answer() begins, or a GraphQL response that has only this error.
+_FAILURE = rb'\{"error(?:":\{|s":\[\{"message":"(?:[^"\\]|\\.)*+","extensions":\{)"code":"(?:%b)"'
+_NOT_LEADER, _LEADER_LOST = re.compile(_FAILURE % b"not_leader"), re.compile(_FAILURE % b"not_leader|commit_unknown")
 _BUSY = re.compile(rb'\{"error":\{"code":"transaction_busy"')
 SERVICE_RESTART = 1012  # the close code that tells a WebSocket client to reconnect
 _ROUTE = SimpleNamespace(path="passed on")  # for log and metrics
@@ -176,15 +179,17 @@ class Relay:
         await _unless_gone(self._at_leader(member, scope, body, send), body)
 
     async def _answer_in_any_term(self, member: MemberView, scope: Scope, receive: Receive, send: Send) -> None:
-        """A request that the end of a term has stopped without any effect runs again in the next."""
-        body, deadline = _Body(receive), inf
+        """A request that the end of a term has stopped without any effect runs again in the next. So does one with an
+        idempotency key whose commit is unknown."""
+        body, deadline, is_keyed = _Body(receive), inf, has_key(scope)
+        refusal = _LEADER_LOST if is_keyed else _NOT_LEADER
         await body.begin()
         held: list[Message] = []  # the start of an answer that may be a refusal
 
         async def unless_refused(message: Message) -> None:
-            if message.get("status") == UNAVAILABLE:
+            if message.get("status") in (UNAVAILABLE, TIMEOUT):
                 held.append(message)
-            elif not (held and _NOT_LEADER.match(message["body"]) and not body.is_used_up and may_repeat):
+            elif not (held and refusal.match(message["body"]) and not body.is_used_up and may_repeat):
                 while held:
                     await send(held.pop())
                 await send(message)
@@ -198,7 +203,7 @@ class Relay:
             except _Elsewhere as elsewhere:
                 del scope["state"]["offer"]
                 delivery = await self._answer_at_rows(member, elsewhere.node, scope, body, send)
-                if not delivery.must_run_again(is_idempotent=elsewhere.only_reads):
+                if not delivery.must_run_again(is_idempotent=elsewhere.only_reads or is_keyed):
                     return
                 continue
             if not held:
@@ -405,7 +410,7 @@ async def _attempt(member: MemberView) -> _Attempt:
 
 async def _is_idempotent(member: MemberView, attempt: _Attempt, scope: Scope) -> bool:
     """Whether a request that was lost with its leader may be sent to the next one."""
-    if IDEMPOTENT.fullmatch(scope["path"]):
+    if IDEMPOTENT.fullmatch(scope["path"]) or has_key(scope):
         return True
     is_inside = b"phantom-transaction" in dict(scope["headers"])
     # Even a GraphQL query commits, if it reads a view that calls a function.

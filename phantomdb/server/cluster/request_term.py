@@ -15,21 +15,22 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.server.requests.idempotency import Receipt
 
 
 class Effects:
     """The commit hooks of a request. They note whether it has committed any write, and refuse one after its term. The
     end of the term stops the request's statements, unless they can do without it."""
 
-    def __init__(self, term: Term | None) -> None:
-        self._term, self._had_any = term, False
+    def __init__(self, term: Term | None, receipt: Receipt | None = None) -> None:
+        self._term, self._receipt, self._had_any = term, receipt, False
         self._last: TransactionCore | None = None
         self._is_stopped = False  # by the end of its term
 
     def of(self, session: Session, cancellation: Cancellation) -> Self:
         """Returns the context manager for the request's statements. A transaction of several requests keeps its own
         hooks, since it has a receipt instead."""
-        session.commits = session.commits or self
+        session.commits, self._session = session.commits or self, session
         if self._term is not None:
             self._term.require()
             self._forget = self._term.watch(partial(self._stop, self._term, session, cancellation))
@@ -72,6 +73,8 @@ class Effects:
             return
         if NotLeader.code in codes:
             raise NotLeader
+        if CommitUnknown.code in codes:
+            raise CommitUnknown
         if StatementCancelled.code in codes and self._term.is_over:
             raise StatementCancelled
 
@@ -83,7 +86,9 @@ class Effects:
         if core.write_count:
             if self._term is not None and self._term.is_over:
                 raise NotLeader
-            self._had_any, self._last = self.are_any, core
+            if self._receipt is not None:
+                self._receipt.add_to(core, self._session.known_answer)
+            self._had_any, self._last = self._last is not None and self.are_any, core
         return False
 
 

@@ -32,6 +32,7 @@ from phantomdb.server import failures
 from phantomdb.server.failures import RequestError, WrongMediaType
 from phantomdb.server.graphql.requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
 from phantomdb.server.graphql.websocket import GraphqlSocket
+from phantomdb.server.requests.idempotency import RECEIPT
 from phantomdb.server.routes.bodies import body_of, decode_typed
 from phantomdb.server.users.tickets import open_ticket
 
@@ -97,14 +98,22 @@ class GraphqlEndpoint:
         try:
             if media_type is None:
                 raise NotAcceptable
-            state["admits_users"] = True
+            state["admits_users"], state["failed"] = True, _FAILED[media_type]  # for the errors of middleware
             caller = await service.admit(request)
             operation = await _posted(service, request, caller) if is_post else _in_url(request)
             if isinstance(operation, list):
                 response = await self._batch(request, operation)
             else:
-                if is_post and "offer" in state:
-                    self._offer(state, caller, operation, media_type)
+                if (
+                    is_post
+                    and "offer" in state
+                    and (slot := self._requests.hash_slot_of(caller, operation)) is not None
+                ):
+                    state["offer"](
+                        slot, False
+                    )  # to the relay of a sharded cluster, which raises if another node answers
+                if (receipt := RECEIPT.get()) is not None and media_type != EVENTS:
+                    receipt.media_type = media_type
                 begun = await self._requests.begin(partial(service.run, request), caller, operation, may_change=is_post)
                 if media_type != EVENTS and not isinstance(begun, Subscription) and not begun.errors:
                     headers = [(b"content-length", b"%d" % len(begun.json)), _CONTENT_TYPES[media_type]]
@@ -117,12 +126,6 @@ class GraphqlEndpoint:
         except ClientDisconnect:
             response = Response(status_code=failures.CLIENT_LEFT)
         await response(scope, receive, send)
-
-    def _offer(self, state: dict[str, Any], caller: Caller, operation: GraphqlRequest, media_type: str) -> None:
-        """Tells the relay of a sharded cluster the hash slot of a mutation. The relay raises if another node answers."""
-        if (hash_slot := self._requests.hash_slot_of(caller, operation)) is not None:
-            state["failed"] = partial(_failed, media_type=media_type)  # for the errors of the relay
-            state["offer"](hash_slot, False)
 
     def _response(
         self, state: dict[str, Any], caller: Caller, begun: GraphqlResult | GraphqlSubscription, media_type: str
@@ -199,6 +202,9 @@ def _failed(error: PhantomError, media_type: str | None) -> Response:
     body = msgspec.json.encode({"errors": errors_of(error)})
     more = {name: answer.headers[name] for name in ("retry-after", "www-authenticate") if name in answer.headers}
     return Response(body, answer.status_code, more, RESPONSE if media_type == RESPONSE else JSON)
+
+
+_FAILED = {name: partial(_failed, media_type=name) for name in (JSON, RESPONSE, EVENTS)}
 
 
 def _in_url(request: Request) -> GraphqlRequest:

@@ -85,7 +85,7 @@ class GraphqlRequests:
 
     def _graphql(self, session: Session, caller: Caller, is_stored_only: bool) -> GraphqlSession:
         """`is_stored_only`: by this server, or by a node that has relayed the request."""
-        graphql: GraphqlSession = session.frontend("graphql")
+        graphql = self._service.graphql(session)
         is_admins_key = caller.key is not None and caller.role is Role.ADMIN
         graphql.restrict(self._limits(self._service.timeout_s(caller), is_stored_only and not is_admins_key))
         if self._stored is not None:

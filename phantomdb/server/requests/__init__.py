@@ -3,5 +3,6 @@
 sessions.py      lends a session, and takes it back clean
 execution.py     one request in that session: its caller, term, budgets and commit hooks
 serial.py        runs short requests one after the other, and commits them in groups
+idempotency.py   the receipt of a request with an idempotency key
 flows.py         requests whose result comes in pieces
 """

@@ -21,6 +21,7 @@ from phantomdb.server.admission.budgets import run_budgeted
 from phantomdb.server.admission.turns import Turn
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT
 from phantomdb.server.cluster.request_term import Effects, OnlyReads
+from phantomdb.server.requests.idempotency import RECEIPT
 from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.users.exposure import EXPOSURE
 from phantomdb.server.users.tickets import open_ticket
@@ -53,6 +54,7 @@ class Execution:
         self._address, self._trace_parent, self._target = ADDRESS.get(), TRACE_PARENT.get(), TARGET.get()
         self._schemas = None if caller.user is None else EXPOSURE.get().schemas
         self._budget = service.budget(caller) if self.ticket is None else self.ticket.budget
+        self._receipt = RECEIPT.get()
         self.effects: Effects | None = None  # of its run
         if lease is not None:
             service.leases.take(lease)
@@ -72,7 +74,7 @@ class Execution:
         backend.subject = "" if user is None else user.label
         return session, idle
 
-    def _give_back(self, session: Session, idle: Idle) -> None:
+    def _give_back(self, session: Any, idle: Idle) -> None:
         """An interrupt or a lack of memory may have come at any point, so such a session is not used again."""
         if self.cancellation.is_cancelled or (self._budget is not None and self._budget.is_spent):
             session.close()
@@ -134,7 +136,10 @@ class Execution:
         service.working[cancellation] = session
         try:
             service.require_open()  # only now, so that close() either sees this request or stops it
-            self.effects = Effects(self.term)
+            if self._receipt is not None:
+                self._receipt.begin()
+                session.needs_receipt = True
+            self.effects = Effects(self.term, self._receipt)
             # The context is for reads outside a statement, such as a document cursor's.
             with (
                 self.effects.of(session, cancellation),

@@ -5,17 +5,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from phantomdb.core.query.sessions.pooled import PooledSession
 from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.roles import AnyRole
     from phantomdb.server.admission.authentication import Caller
 
 LOGINS_MAX = 256  # with idle sessions
 IDLE_MAX = 16  # sessions of one login
-Idle = list["Session"]
+Idle = list[PooledSession]
 
 
 class SessionPool:
@@ -26,7 +26,7 @@ class SessionPool:
         self._database, self._catalogs = database, database.queries.tables.catalogs
         self._idle: Bounded[tuple[str, str, AnyRole, bool], tuple[int, Idle]] = Bounded(LOGINS_MAX)
 
-    def lend(self, database: str, caller: Caller) -> tuple[Session, Idle]:
+    def lend(self, database: str, caller: Caller) -> tuple[PooledSession, Idle]:
         """Returns a session that is as good as new, and the list for give_back()."""
         claims = caller.claims if caller.user is None else caller.user.claims
         login = database, caller.name, caller.role, claims is None
@@ -37,15 +37,14 @@ class SessionPool:
         try:
             session = idle.pop()
         except IndexError:
-            session = self._database.session(database, caller.name, caller.role, claims)
-            session.note_start()
+            session = PooledSession(self._database, database, caller.name, caller.role, claims)
         else:
             if claims is not None:
                 session.replace_claims(claims)
         return session, idle
 
     @staticmethod
-    def give_back(session: Session, idle: Idle) -> None:
+    def give_back(session: PooledSession, idle: Idle) -> None:
         """Ends whatever the borrower has left in the session."""
         if len(idle) < IDLE_MAX and session.reset():
             idle.append(session)

@@ -12,7 +12,7 @@ import pytest
 import phantomdb
 from phantomdb.core.query.fast.prepared import PREPARED_QUERIES
 from phantomdb.frontends.graphql import brief
-from phantomdb.server.service import RequestSession
+from phantomdb.server.requests.execution import Execution
 from tests.support.server.served import Client, served
 from tests.support.server.tokens import NOTES, bearer, key_file, notes, token
 
@@ -33,13 +33,13 @@ class Asker:
     """`in_threads`: how many requests have needed a thread."""
 
     def __init__(self, client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.client, self.in_threads, work = client, 0, RequestSession.work
+        self.client, self.in_threads, work = client, 0, Execution.run
 
         def counted(*arguments: Any) -> Any:
             self.in_threads += 1
             return work(*arguments)
 
-        monkeypatch.setattr(RequestSession, "work", counted)
+        monkeypatch.setattr(Execution, "run", counted)
 
     def ask(self, query: str, headers: dict[str, str] | None = None, **variables: object) -> tuple[Any, str]:
         """Returns the data, or else the code of the first error, and where the request ran."""

@@ -46,6 +46,11 @@ class Client(httpx.Client):
         found: dict[str, Any] = answer.json()
         return found if status == 200 else found["error"]
 
+    def graphql(self, text: str, headers: dict[str, str] | None = None, /, **variables: Any) -> Any:
+        """The value of the one field that POST /graphql answers, or the code of its error."""
+        answer = self.post("/graphql", json={"query": text, "variables": variables}, headers=headers).json()
+        return answer["errors"][0]["extensions"]["code"] if "errors" in answer else answer["data"].popitem()[1]
+
     def rows(self, text: str, *parameters: Any, **more: Any) -> list[list[Any]]:
         found: list[list[Any]] = self.sql(text, *parameters, **more)["rows"]
         return found
@@ -55,9 +60,17 @@ class Client(httpx.Client):
 def served(setup: str = ITEMS, below: str = "", **options: Any) -> Iterator[Client]:
     """A client of a database after the statements of `setup`; `options` are the server's. `below`: a path of another
     application, into which it is mounted."""
-    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db, listen("127.0.0.1", 0) as at:
+    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
         if setup:
             db.sql(setup)
+        with client_of(db, below, **options) as client:
+            yield client
+
+
+@contextmanager
+def client_of(db: phantomdb.Database, below: str = "", **options: Any) -> Iterator[Client]:
+    """served() for a database that the test has opened."""
+    with listen("127.0.0.1", 0) as at:
         app = application(db, ServerOptions(**options))
         outer = Starlette(routes=[Mount(below, app)]) if below else app
         server = HttpServer(http_config(outer, app.state.service.admission))

@@ -1,0 +1,119 @@
+"""A history through an App over HTTP: clients append to one journal, so that each answer names its place in the serial
+order. The journal that is left then tells whether the history was strictly serializable, and took effect once."""
+
+from __future__ import annotations
+
+import itertools
+import threading
+import time
+from collections.abc import Callable, Sequence
+from random import Random
+from typing import NamedTuple
+
+import httpx
+
+import phantomdb
+from tests.support.waiting import PATIENCE_S, until
+
+SCHEMA = """CREATE TABLE head (id integer PRIMARY KEY, place integer, token text); INSERT INTO head VALUES (1, 0, '');
+CREATE TABLE journal (place integer PRIMARY KEY, token text)"""
+APPEND = "mutation ($token: String!) { last: append(token: $token) }"
+LOOKS = "mutation { last: look }", "{ last: glance }"
+app = phantomdb.App()
+
+
+def _last(context: phantomdb.Context) -> str:
+    return "{}:{}".format(*context.sql("SELECT place, token FROM head WHERE id = 1").fetchone())
+
+
+@app.mutation
+def append(context: phantomdb.Context, token: str) -> str:
+    place = context.sql("SELECT place FROM head WHERE id = 1").scalar() + 1
+    context.sql("INSERT INTO journal VALUES (?, ?)", [place, token])
+    context.sql("UPDATE head SET place = ?, token = ? WHERE id = 1", [place, token])
+    return _last(context)
+
+
+@app.mutation
+def look(context: phantomdb.Context) -> str:
+    return _last(context)
+
+
+@app.query
+def glance(context: phantomdb.Context) -> str:
+    return _last(context)
+
+
+class Answered(NamedTuple):
+    began_s: float
+    ended_s: float
+    place: int
+    token: str
+    has_written: bool
+
+
+class Clients:
+    """Half of them send idempotency keys, and repeat a request until it is answered. `urls` gives the present ones."""
+
+    def __init__(self, urls: Callable[[], Sequence[str]], count: int = 8) -> None:
+        self._urls, self._is_over = urls, threading.Event()
+        self.answered: list[Answered] = []
+        self.refused: set[str] = set()  # the tokens of requests whose error says that they have had no effect
+        self.codes: set[str] = set()
+        self._threads = [threading.Thread(target=self._run, args=(number,)) for number in range(count)]
+
+    def __enter__(self) -> Clients:
+        for thread in self._threads:
+            thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._is_over.set()
+        for thread in self._threads:
+            thread.join()
+
+    def go_on(self, answers: int = 60) -> None:
+        count = len(self.answered)
+        until(lambda: sum(one.has_written for one in self.answered[count:]) >= answers)
+
+    def _run(self, number: int) -> None:
+        random, has_key = Random(number), number % 2
+        with httpx.Client(timeout=PATIENCE_S, verify=False) as client:
+            for token in (f"{number}.{serial}" for serial in itertools.count()):
+                text, began_s = random.choice([APPEND, APPEND, *LOOKS]), time.monotonic()
+                body, headers = (
+                    {"query": text, "variables": {"token": token}},
+                    {"Idempotency-Key": token} if has_key else {},
+                )
+                while not self._is_over.is_set():
+                    try:
+                        answer = client.post(
+                            f"{random.choice(self._urls())}/graphql", json=body, headers=headers
+                        ).json()
+                    except httpx.TransportError:
+                        answer = {"error": {"code": "commit_unknown"}}
+                    if answer.get("data"):
+                        place, _, last = answer["data"]["last"].partition(":")
+                        self.answered.append(Answered(began_s, time.monotonic(), int(place), last, text == APPEND))
+                        break
+                    self.codes.add(code := (answer.get("error") or answer["errors"][0]["extensions"])["code"])
+                    self._is_over.wait(0.02)
+                    if not has_key:
+                        self.refused.update([token] * (code != "commit_unknown"))
+                        break
+                else:
+                    return
+
+    def check(self, rows: Sequence[Sequence[object]]) -> None:
+        """`rows`: of the journal, in order."""
+        tokens = ["", *(token for _, token in rows)]
+        assert [place for place, _ in rows] == list(range(1, len(tokens)))
+        assert len(set(tokens)) == len(tokens), "a request has taken effect twice"
+        assert self.refused.isdisjoint(tokens), "a refused request has taken effect"
+        for one in self.answered:
+            assert one.place < len(tokens) and tokens[one.place] == one.token, f"{one} has shown a lost commit"
+        ended, reached = sorted(self.answered, key=lambda one: -one.ended_s), 0
+        for one in sorted(self.answered):
+            while ended and ended[-1].ended_s < one.began_s:
+                reached = max(reached, ended.pop().place)
+            assert one.place >= reached + one.has_written, f"{one} has missed an earlier commit"
