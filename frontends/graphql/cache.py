@@ -48,14 +48,9 @@ class CachedSchema:
 
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
-        self._forget_documents()
+        self.forget_documents()
 
-    def make_room(self) -> None:
-        """The number of documents is no bound for their memory: a client chooses how large they are."""
-        if self.schema.cached_bytes > CACHED_BYTES:
-            self._forget_documents()
-
-    def _forget_documents(self) -> None:
+    def forget_documents(self) -> None:
         self.schema.cached_bytes = 0
         self.documents: Bounded[str, dict[str, Operation]] = Bounded(CACHED_TEXTS)
         self._lifter = DocumentLifter(self.schema)
@@ -108,10 +103,13 @@ class GraphqlCache(Inherited):
         audience = _audience(session, limits)
         if session.transaction_state.rows is not None:
             session.transaction_state.renew_for_read(session.transaction_state.rows)
-            return self._schema_for(session.permanent_catalog(), audience, session.transaction_state.rows)
-        cached = self._committed.get(audience)
-        if cached is None or is_new or cached.schema.has_collections:
+            cached = self._schema_for(session.permanent_catalog(), audience, session.transaction_state.rows)
+        elif (known := self._committed.get(audience)) is None or is_new or known.schema.has_collections:
             cached = self._committed.put(audience, self._schema_for(session.permanent_catalog(), audience, None))
+        else:
+            cached = known
+        if cached.schema.cached_bytes > CACHED_BYTES:  # a client chooses how large its documents are
+            cached.forget_documents()
         return cached
 
     def latest(self, session: Session, limits: Limits) -> CachedSchema | None:
@@ -199,12 +197,13 @@ class GraphqlCache(Inherited):
 
 
 def _audience(session: Session, limits: Limits) -> Audience:
-    schemas = session.identity.exposed_schemas
+    identity, settings = session.identity, session.settings
+    schemas = identity.exposed_schemas
     if RUN.get(None) is not None:  # the text is not the user's, but that of a field's code
         schemas = None
-    elif schemas is None and (setting := session.settings.values.get(SCHEMAS)):
+    elif schemas is None and (setting := settings.values.get(SCHEMAS)):
         schemas = _schemas_in(setting)
-    return Audience(session.name, session.identity.role, session.search_path, limits, schemas, session.engine.functions)
+    return Audience(session.name, identity.role, settings.search_path, limits, schemas, session.engine.functions)
 
 
 @lru_cache(maxsize=64)

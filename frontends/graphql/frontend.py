@@ -31,7 +31,6 @@ from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.tables.subscription import Subscription
-from phantomdb.core.values.parameters import own_values
 from phantomdb.frontends.graphql.brief import (
     RESPONSE_BYTES_MAX,
     TEXT_CHARACTERS_MAX,
@@ -39,6 +38,7 @@ from phantomdb.frontends.graphql.brief import (
     read_directly,
 )
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
+from phantomdb.frontends.graphql.coercion import own_inputs
 from phantomdb.frontends.graphql.errors import (
     BAD_USER_INPUT,
     MUTATION_REFUSED,
@@ -329,14 +329,11 @@ class GraphqlSession:
         given: object = variables  # a client of the protocol may send anything
         if given and type(given) is not dict and not isinstance(given, Mapping):
             return _refused(f"The variables must be a map by name, not {type(given).__name__}.", BAD_USER_INPUT)
-        is_new, cached = False, None
+        is_new, cached, variables = False, None, variables or {}
         while True:
             try:
-                variables = own_values(variables) if variables else {}  # type: ignore[assignment]
-                assert variables is not None
                 limits = self.limits
                 cached = self._cache.of(self.session, limits, is_new=is_new)
-                cached.make_room()
                 if text is not None and (not (extensions or limits.persisted_only) or RUN.get(None) is not None):
                     document = text  # that of a field's code need not be stored
                 else:
@@ -350,7 +347,7 @@ class GraphqlSession:
                 if operation.introspects and not is_new:  # it may read no row, and so never notice
                     raise StalePlan
                 if operation.is_subscription:
-                    return self._subscribe(document, operation_name, variables)
+                    return self._subscribe(document, operation_name, own_inputs(variables))
                 if operation.is_mutation and not may_change:
                     return _refused("A mutation cannot be sent this way.", MUTATION_REFUSED)
                 return self._run(cached, operation, operation.request(variables))

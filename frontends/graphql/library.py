@@ -7,7 +7,7 @@ Both versions are supported because other packages in an environment need 3.2 (G
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from graphql import (
@@ -15,10 +15,7 @@ from graphql import (
     GraphQLError,
     GraphQLInputField,
     GraphQLScalarType,
-    GraphQLSchema,
-    Undefined,
     ValueNode,
-    VariableDefinitionNode,
     specified_rules,
     version_info,
 )
@@ -35,46 +32,14 @@ if TYPE_CHECKING or version_info >= (3, 3):
         ObjectFieldNode,
         ObjectValueNode,
     )
-    from graphql.execution.get_variable_signature import get_variable_signature
     from graphql.execution.values import (
         VariableValues,
-        VariableValueSource,
         get_argument_values,
         get_directive_values,
         get_variable_values,
     )
     from graphql.utilities.coerce_input_value import coerce_default_value, coerce_input_literal
     from graphql.utilities.value_to_literal import default_scalar_value_to_literal
-
-    class _Sources(Mapping[str, VariableValueSource]):
-        """The variables as they came. graphql-core asks only for those inside a JSON literal."""
-
-        __slots__ = ("definitions", "inputs", "schema")
-        schema: GraphQLSchema
-        definitions: Mapping[str, VariableDefinitionNode]
-        inputs: Mapping[str, object]
-
-        def __getitem__(self, name: str) -> VariableValueSource:
-            signature: Any = get_variable_signature(self.schema, self.definitions[name])
-            return VariableValueSource(signature, self.inputs.get(name, Undefined))
-
-        def __iter__(self) -> Iterator[str]:
-            return iter(self.definitions)
-
-        def __len__(self) -> int:
-            return len(self.definitions)
-
-    def with_sources(
-        schema: GraphQLSchema, definitions: Mapping[str, VariableDefinitionNode]
-    ) -> Callable[[Mapping[str, object], dict[str, object]], VariableValues]:
-        """The function from the inputs of a request and their coerced values to what graphql-core takes."""
-
-        def values(inputs: Mapping[str, object], coerced: dict[str, object]) -> VariableValues:
-            sources: Any = _Sources()
-            sources.schema, sources.definitions, sources.inputs = schema, definitions, inputs
-            return tuple.__new__(VariableValues, (sources, coerced))
-
-        return values
 
     def leaf_reader(type_: Any) -> Callable[[object], object]:
         """What coerces a variable of a scalar or an enum."""
@@ -120,7 +85,7 @@ if TYPE_CHECKING or version_info >= (3, 3):
             type_, default=None if default is None else GraphQLDefaultInput(value=default), description=description
         )
 else:
-    from graphql import ASTValidationRule, KnownTypeNamesRule, coerce_input_value, value_from_ast
+    from graphql import ASTValidationRule, KnownTypeNamesRule, Undefined, coerce_input_value, value_from_ast
     from graphql.execution import values
 
     class VariableValues(NamedTuple):
@@ -139,9 +104,6 @@ else:
     def get_variable_values(schema, definitions, inputs, errors_max):
         coerced = values.get_variable_values(schema, definitions, inputs, errors_max)
         return coerced if isinstance(coerced, list) else VariableValues({}, coerced)
-
-    def with_sources(schema, definitions):
-        return lambda _inputs, coerced: VariableValues({}, coerced)
 
     def leaf_reader(type_):
         return type_.parse_value
@@ -188,7 +150,6 @@ __all__ = [
     "get_variable_values",
     "leaf_reader",
     "scalar_type",
-    "with_sources",
     "without_suggestions",
 ]
 

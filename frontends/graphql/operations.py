@@ -35,18 +35,18 @@ from graphql import (
     Visitor,
     get_named_type,
     parse,
-    type_from_ast,
     validate,
     visit,
 )
 from msgspec import Struct
 
 from phantomdb.core._ext.rows.runs.statements import RunCounter
+from phantomdb.core._ext.wire.input_reader import structure_of
 from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.brief import FIELDS_MAX
-from phantomdb.frontends.graphql.coercion import NO_VARIABLES, variables_reader
+from phantomdb.frontends.graphql.coercion import Variables, own_inputs, with_coerced
 from phantomdb.frontends.graphql.errors import (
     BAD_USER_INPUT,
     DOCUMENT_TOO_LARGE,
@@ -64,7 +64,6 @@ from phantomdb.frontends.graphql.introspection import ROOTS, introspect
 from phantomdb.frontends.graphql.library import RULES, VariableValues, without_suggestions
 from phantomdb.frontends.graphql.limits import Meter
 from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD, WHOLE_ROW, CompiledField, Compiler
-from phantomdb.frontends.graphql.planning.conditions import Slot
 from phantomdb.frontends.graphql.planning.slots import is_one_slot, with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.enums import lenient
@@ -120,12 +119,10 @@ class Operation:
         self.is_explained = any(node.name.value == EXPLAIN.name for node in definition.directives or ())
         self.is_mutation = definition.operation is OperationType.MUTATION
         self.is_subscription = definition.operation is OperationType.SUBSCRIPTION
-        declared = definition.variable_definitions or ()
-        self._types = {node.variable.name.value: type_from_ast(schema.graphql, node.type) for node in declared}
-        self._read_variables = variables_reader(schema, declared, self._types)
-        by_value, self._written = uses(schema, nodes)
-        self._by_value = self._types.keys() if self.introspects else by_value
-        self._plain = {name for name, type_ in self._types.items() if is_one_slot(type_)}.difference(self._by_value)
+        self._variables = Variables(schema, definition.variable_definitions or ())
+        by_value, written = uses(schema, nodes)
+        self._by_value = (self._variables.types.keys() if self.introspects else by_value) - written
+        self._uses = {name: name not in written and self._use(name) for name in self._variables.types}
         self._compiled: Bounded[Hashable, CompiledOperation] = Bounded(CACHED_STRUCTURES)
         self.counter: RunCounter | None = None  # of its runs on the fast path
 
@@ -145,45 +142,35 @@ class Operation:
 
     def request(self, inputs: Mapping[str, object]) -> Request:
         """The request for these variables. Raises RequestError if they do not match their definitions in the text."""
-        variables = self._read_variables(inputs) if self._types else NO_VARIABLES
-        structure, parameters = self._structure(variables)
+        variables = self._variables.read(inputs)
+        parameters: list[object] = []
+        structure = structure_of(variables.coerced, self._uses, parameters, len(self.schema.untyped))
         compiled = self._compiled.get(structure)
         if compiled is None:
-            slotted: dict[str, object] = {}
-            self._structure(variables, slotted)
-            compiled = self._compile(VariableValues(variables.sources, slotted), len(parameters), inputs)
-            self._compiled.put(structure, compiled)
+            compiled = self._compiled.put(structure, self._compile(self._slotted(variables), len(parameters), inputs))
         return Request(compiled, parameters, variables)
 
     def compiled_request(self, inputs: Mapping[str, object]) -> Request | None:
         """request(), or None if that would have to compile."""
-        variables = self._read_variables(inputs) if self._types else NO_VARIABLES
-        structure, parameters = self._structure(variables)
-        compiled = self._compiled.get(structure)
+        variables = self._variables.read(inputs)
+        parameters: list[object] = []
+        compiled = self._compiled.get(structure_of(variables.coerced, self._uses, parameters, len(self.schema.untyped)))
         return None if compiled is None else Request(compiled, parameters, variables)
 
-    def _structure(
-        self, variables: VariableValues, slotted: dict[str, object] | None = None
-    ) -> tuple[Hashable, list[Any]]:
-        """Returns the key of the plans, and their parameters. `slotted` gets the variables with Slots in place of
-        values, which only a compiler needs."""
-        parameters: list[object] = []
-        structure: list[object] = [len(self.schema.untyped)]
-        for name, value in variables.coerced.items():
-            if name in self._written:
-                structure.append(name)
-            elif name in self._plain and value is not None:
-                structure.append(name)
-                parameters.append(value)
-                value = None if slotted is None else Slot(len(parameters) - 1)
-            elif name in self._by_value:
-                structure.append((name, repr(value)))
-            else:
-                value, own = with_slots(value, self._types[name], parameters)
-                structure.append((name, own))
-            if slotted is not None:
-                slotted[name] = value
-        return tuple(structure), parameters
+    def _use(self, name: str) -> bool | Callable[[Any, list[Any]], Hashable]:
+        """How plans depend on a variable, for structure_of()."""
+        type_ = self._variables.types[name]
+        if name in self._by_value:
+            return lambda value, _parameters: repr(value)
+        return is_one_slot(type_) or (lambda value, parameters: with_slots(value, type_, parameters)[1])
+
+    def _slotted(self, variables: VariableValues) -> VariableValues:
+        """The variables with a Slot in place of each parameter."""
+        slotted, parameters = dict(variables.coerced), list[object]()
+        for name, value in slotted.items():
+            if self._uses[name] and name not in self._by_value:
+                slotted[name], _ = with_slots(value, self._variables.types[name], parameters)
+        return with_coerced(variables, slotted)
 
     def _compile(
         self, slotted: VariableValues, parameter_count: int, inputs: Mapping[str, object]
@@ -196,7 +183,7 @@ class Operation:
                 members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{root_type.name}"'), False))
             elif nodes[0].name.value in ROOTS:
                 try:
-                    text = introspect(compiler, self.definition, nodes, inputs)
+                    text = introspect(compiler, self.definition, nodes, own_inputs(inputs))
                 except GraphQLError as error:
                     raise RequestError([_with_location(error, nodes[0])], BAD_USER_INPUT) from None
                 members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(text), True))

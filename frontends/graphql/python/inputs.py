@@ -20,12 +20,14 @@ if TYPE_CHECKING:
 
 class Argument(Struct, frozen=True):
     """`shown`: the default that the schema has, or None. `fills_default`: the default in Python's signature is a
-    `Field()`, which the function must not get."""
+    `Field()`, which the function must not get. `plain`: the annotation, if it is a class whose instances pydantic
+    returns as they are."""
 
     member: Member
     validator: Validator
     shown: object = None
     fills_default: bool = False
+    plain: type | None = None
 
 
 def keywords_of(arguments: Mapping[str, Argument], given: Mapping[str, object]) -> dict[str, object]:
@@ -33,13 +35,17 @@ def keywords_of(arguments: Mapping[str, Argument], given: Mapping[str, object]) 
     keywords: dict[str, object] = {}
     problems: list[Problem] = []
     for name, argument in arguments.items():
-        member, validator, value = argument.member, argument.validator, given.get(name)
+        value = given.get(name)
+        if type(value) is argument.plain:
+            keywords[argument.member.name] = value
+            continue
+        member, validator = argument.member, argument.validator
         if value is None and member.has_default and not (member.type.is_nullable and name in given):
             if argument.fills_default:
                 keywords[member.name] = validator.default()
             continue
         try:
-            keywords[member.name] = validator.valid(value if member.type.is_plain else member.type.read(value))
+            keywords[member.name] = validator.valid(member.type.read(value))
         except Unfit as unfit:
             problems += [one._replace(path=(name, *_in_graphql(member.type, one.path))) for one in unfit.problems]
     if problems:

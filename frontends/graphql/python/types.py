@@ -30,7 +30,6 @@ from graphql import (
     GraphQLNullableType,
     GraphQLObjectType,
     GraphQLString,
-    specified_scalar_types,
 )
 
 from phantomdb.core._ext.wire import json_writer
@@ -60,7 +59,6 @@ class Output(NamedTuple):
 
 class PythonType(ABC):
     is_nullable = False
-    is_plain = False  # read() returns its argument
 
     @abstractmethod
     def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType: ...
@@ -110,7 +108,7 @@ class Nullable(PythonType):
     is_nullable = True
 
     def __init__(self, type_: PythonType) -> None:
-        self._type, self.is_plain = type_, type_.is_plain
+        self._type = type_
 
     def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType:
         return self._type.nullable_type(schema)
@@ -130,7 +128,6 @@ class Scalar(PythonType):
 
     def __init__(self, type_: Type, bounds: Validator | None, *, is_timedelta: bool = False) -> None:
         self.type, self._bounds, self._is_timedelta = type_, bounds, is_timedelta
-        self.is_plain = not is_timedelta and output_type(type_) in specified_scalar_types.values()
 
     def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType:
         return cast("GraphQLNullableType", output_type(self.type))

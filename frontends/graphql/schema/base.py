@@ -5,9 +5,10 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from graphql import GraphQLList, GraphQLNonNull, GraphQLObjectType
+from msgspec import Struct
 
 from phantomdb.core.access.rights import rights_of
 from phantomdb.core.catalog.catalog import Catalog
@@ -28,7 +29,7 @@ T = TypeVar("T")
 CACHED_SEARCHES = 100  # queries that mutations use to look up rows
 
 
-class Audience(NamedTuple):
+class Audience(Struct, frozen=True):
     """What a schema depends on, besides the catalog. `search_path`: for the bodies of functions. `schemas`: the only
     ones whose objects it has; None: all."""
 

@@ -15,11 +15,10 @@ from graphql import (
     GraphQLNonNull,
     Undefined,
     parse,
-    type_from_ast,
 )
 
 from phantomdb import Database
-from phantomdb.frontends.graphql.coercion import arguments_reader, variables_reader
+from phantomdb.frontends.graphql.coercion import Variables, arguments_reader
 from phantomdb.frontends.graphql.errors import RequestError
 from phantomdb.frontends.graphql.library import get_argument_values, get_variable_values
 from tests.support.graphql import FLIGHTS, codes_of, graphql_database
@@ -72,11 +71,11 @@ def test_readers_agree_with_graphql_core(db: Database, text: str, seed: int) -> 
     dice, schema, accepted = random.Random(seed), db.frontend("graphql").schema, 0
     operation: Any = parse(text).definitions[0]
     definitions, node = operation.variable_definitions, operation.selection_set.selections[0]
-    types = {one.variable.name.value: type_from_ast(schema.graphql, one.type) for one in definitions}
+    declared = Variables(schema, definitions)
     field = schema.graphql.get_root_type(operation.operation).fields[node.name.value]
-    read_variables, read_arguments = variables_reader(schema, definitions, types), arguments_reader(field, node)
+    read_variables, read_arguments = declared.read, arguments_reader(field, node)
     for _ in range(100):
-        inputs = {name: value_of(dice, type_) for name, type_ in types.items() if dice.random() < 0.8}
+        inputs = {name: value_of(dice, type_) for name, type_ in declared.types.items() if dice.random() < 0.8}
         expected = get_variable_values(schema.graphql, definitions, inputs, 10)
         if isinstance(expected, list):
             with pytest.raises(RequestError) as refusal:

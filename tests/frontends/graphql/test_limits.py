@@ -72,4 +72,4 @@ def test_cached_documents_are_forgotten_when_they_take_too_much(db: Database, mo
     graphql = db.session().frontend("graphql")
     for count in range(100, 120):
         assert graphql.execute(f"{{ author {{ {aliases(count, 'id')} }} }}").data == {"author": []}
-    assert 0 < len(graphql._cache.of(graphql.session, graphql.limits).documents) <= 3
+    assert 0 < len(graphql._cache.latest(graphql.session, graphql.limits).documents) <= 3
