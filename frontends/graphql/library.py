@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Mapping
+from importlib import import_module
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from graphql import (
@@ -16,6 +17,7 @@ from graphql import (
     GraphQLInputField,
     GraphQLScalarType,
     ValueNode,
+    Visitor,
     specified_rules,
     version_info,
 )
@@ -139,8 +141,17 @@ else:
         return GraphQLArgument(type_, Undefined if default is None else coerce_input_value(default, type_), description)
 
 
+class _AnyNesting(Visitor):
+    def __init__(self, _fragments: object) -> None:
+        super().__init__()
+
+
+# validate() limits the depth of fragments by this visitor, except in 3.3.0 and 3.3.1.
+NestingVisitor: Any = getattr(import_module("graphql.validation.validate"), "FragmentNestingVisitor", _AnyNesting)
+
 __all__ = [
     "RULES",
+    "NestingVisitor",
     "VariableValues",
     "argument",
     "coerce_input_literal",

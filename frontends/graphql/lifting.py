@@ -54,9 +54,10 @@ from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import BIGINT, NUMERIC
 from phantomdb.core.values.json import read_fraction
 from phantomdb.frontends.graphql.errors import RequestError
-from phantomdb.frontends.graphql.operations import NODE_BYTES, Operation, operations_of, uses
+from phantomdb.frontends.graphql.operations import NODE_BYTES, Operation, operations_of
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
+from phantomdb.frontends.graphql.validation import findings_in
 
 CACHED_SHAPES = 1000  # of one schema; also the limit for documents with variables
 SHAPE_CHARACTERS = 100_000  # the syntax trees of longer documents are large
@@ -235,12 +236,10 @@ class Template:
             variables[number] = f"{get_nullable_type(type_)}!", None if is_text else _NUMBERS[scalar]
             return _variable(number)
 
-        by_value, written = uses(self._schema, self._with(variable, info).definitions)
-        return {
-            number: item
-            for number, item in variables.items()
-            if str(number) in written or str(number) not in by_value | in_json
-        }
+        document = self._with(variable, info)
+        uses = findings_in(self._schema, document).uses(document.definitions)
+        written, kept = uses.written, uses.by_value | in_json
+        return {number: item for number, item in variables.items() if str(number) in written or str(number) not in kept}
 
     def _with(
         self, replaced: Callable[[int, Any, Sequence[Any]], ValueNode | None], info: TypeInfo | None = None

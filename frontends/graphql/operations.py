@@ -11,32 +11,18 @@ inside a JSON literal. The structure then contains the value.
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from graphql import (
-    ArgumentNode,
-    DirectiveNode,
     DocumentNode,
     FieldNode,
     FragmentDefinitionNode,
     GraphQLError,
     GraphQLObjectType,
-    GraphQLScalarType,
-    ListValueNode,
-    Node,
-    ObjectValueNode,
     OperationDefinitionNode,
     OperationType,
-    TypeInfo,
-    TypeInfoVisitor,
-    VariableNode,
-    Visitor,
-    get_named_type,
     parse,
-    validate,
-    visit,
 )
 from msgspec import Struct
 
@@ -53,21 +39,16 @@ from phantomdb.frontends.graphql.errors import (
     INTROSPECTION_DISABLED,
     OPERATION_NOT_FOUND,
     PARSE_FAILED,
-    VALIDATION_FAILED,
     RequestError,
 )
 from phantomdb.frontends.graphql.explain import EXPLAIN
-from phantomdb.frontends.graphql.fields.connections import PAGE_ARGUMENTS
-from phantomdb.frontends.graphql.fields.mutations import WRITTEN_ARGUMENTS, MutationField
-from phantomdb.frontends.graphql.fields.resolvers import ComputedField, ResolverField
 from phantomdb.frontends.graphql.introspection import ROOTS, introspect
-from phantomdb.frontends.graphql.library import RULES, VariableValues, without_suggestions
+from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import Meter
-from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD, WHOLE_ROW, CompiledField, Compiler
+from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, CompiledField, Compiler
 from phantomdb.frontends.graphql.planning.slots import is_one_slot, with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
-from phantomdb.frontends.graphql.schema.enums import lenient
-from phantomdb.frontends.graphql.schema.floats import FiniteFloatsRule
+from phantomdb.frontends.graphql.validation import Uses, fragments_of, validated
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
@@ -76,7 +57,6 @@ if TYPE_CHECKING:
 
 CACHED_STRUCTURES = 100  # of one operation
 NODE_BYTES, FIELD_BYTES = 600, 4000  # about what a node of a syntax tree takes, and a compiled field
-_RULES = (*map(lenient, RULES), FiniteFloatsRule)
 
 
 class CompiledOperation:
@@ -107,21 +87,22 @@ class Operation:
     """An operation of a document that is valid for `schema`."""
 
     def __init__(
-        self, schema: Schema, definition: OperationDefinitionNode, fragments: dict[str, FragmentDefinitionNode]
+        self,
+        schema: Schema,
+        definition: OperationDefinitionNode,
+        fragments: dict[str, FragmentDefinitionNode],
+        uses: Uses,
     ) -> None:
         self.schema, self.definition, self.fragments = schema, definition, fragments
-        nodes = [definition, *fragments.values()]
-        self.introspects = any(
-            isinstance(node, FieldNode) and node.name.value in ROOTS for root in nodes for node in _nodes(root)
-        )
+        self.introspects = uses.introspects
         if self.introspects and not schema.limits.introspection:
             raise RequestError([GraphQLError("Introspection is switched off here.")], INTROSPECTION_DISABLED)
         self.is_explained = any(node.name.value == EXPLAIN.name for node in definition.directives or ())
         self.is_mutation = definition.operation is OperationType.MUTATION
         self.is_subscription = definition.operation is OperationType.SUBSCRIPTION
         self._variables = Variables(schema, definition.variable_definitions or ())
-        by_value, written = uses(schema, nodes)
-        self._by_value = (self._variables.types.keys() if self.introspects else by_value) - written
+        written = uses.written
+        self._by_value = (self._variables.types.keys() if self.introspects else uses.by_value) - written
         self._uses = {name: name not in written and self._use(name) for name in self._variables.types}
         self._compiled: Bounded[Hashable, CompiledOperation] = Bounded(CACHED_STRUCTURES)
         self.counter: RunCounter | None = None  # of its runs on the fast path
@@ -227,17 +208,12 @@ def read_operations(schema: Schema, text: str) -> dict[str, Operation]:
 
 def operations_of(schema: Schema, document: DocumentNode) -> dict[str, Operation]:
     """Validates a parsed document, and returns its operations as read_operations() does. May raise RequestError."""
-    errors = validate(schema.graphql, document, _RULES) or [
-        GraphQLError(f"The {node.operation.value} operation is not supported by the schema.", node)
-        for node in document.definitions  # graphql-core has this rule only from 3.3 on
-        if isinstance(node, OperationDefinitionNode) and schema.graphql.get_root_type(node.operation) is None
-    ]
-    if errors:
-        raise RequestError(errors if schema.limits.introspection else without_suggestions(errors), VALIDATION_FAILED)
-    schema.cached_bytes += NODE_BYTES * len(_nodes(document))
-    fragments = {node.name.value: node for node in document.definitions if isinstance(node, FragmentDefinitionNode)}
+    findings, fragments = validated(schema, document), fragments_of(document.definitions)
+    schema.cached_bytes += NODE_BYTES * 2 * findings.node_count  # most have a name
     return {
-        node.name.value if node.name else "": Operation(schema, node, fragments)
+        node.name.value if node.name else "": Operation(
+            schema, node, fragments, findings.uses([node, *fragments.values()])
+        )
         for node in document.definitions
         if isinstance(node, OperationDefinitionNode)
     }
@@ -261,65 +237,3 @@ def select_operation(operations: Mapping[str, Operation], name: str | None) -> O
             OPERATION_NOT_FOUND,
         )
     return next(iter(operations.values()))
-
-
-# -------------------------------------------------------------------- variables
-
-
-def _nodes(root: Node) -> list[Node]:
-    """A node and all its descendants."""
-    below: list[Node] = []
-    waiting: list[object] = [root]
-    while waiting:
-        node = waiting.pop()
-        if isinstance(node, Node):
-            below.append(node)
-            waiting += [getattr(node, key, None) for key in node.keys if key != "loc"]
-        elif isinstance(node, tuple | list):
-            waiting += node
-    return below
-
-
-def uses(schema: Schema, roots: Iterable[Any]) -> tuple[set[str], set[str]]:
-    """Returns the variables on whose value a plan depends, and those on which no plan depends. The first are in
-    directives, in literals of a scalar, or sizes of pages; a mutation writes the second."""
-    info = TypeInfo(schema.graphql)
-    by_value: set[str] = set()
-    written, used = Counter[str](), Counter[str]()
-
-    class Finder(Visitor):
-        def enter(self, node: Node, *_: object) -> None:
-            is_by_value = (
-                isinstance(node, DirectiveNode)
-                or (
-                    isinstance(node, ObjectValueNode | ListValueNode)
-                    and isinstance(get_named_type(info.get_input_type()), GraphQLScalarType | None)
-                )
-                or (
-                    isinstance(node, ArgumentNode)
-                    and (node.name.value in PAGE_ARGUMENTS or isinstance(_meaning(info), ComputedField))
-                )
-            )
-            if is_by_value:
-                by_value.update(_variables(node))
-            if isinstance(node, ArgumentNode):
-                used.update(_variables(node))
-                schema_field = _meaning(info)
-                if isinstance(schema_field, ResolverField) or (
-                    isinstance(schema_field, MutationField) and node.name.value in WRITTEN_ARGUMENTS
-                ):
-                    written.update(_variables(node))
-
-    for root in roots:
-        visit(root, TypeInfoVisitor(info, Finder()))
-    return by_value, {name for name, count in written.items() if used[name] == count}
-
-
-def _meaning(info: TypeInfo) -> object:
-    """The SchemaField of the field that is visited."""
-    field = info.get_field_def()
-    return None if field is None else field.extensions.get(SCHEMA_FIELD)
-
-
-def _variables(root: Node) -> list[str]:
-    return [node.name.value for node in _nodes(root) if isinstance(node, VariableNode)]
