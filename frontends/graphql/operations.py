@@ -11,64 +11,44 @@ inside a JSON literal. The structure then contains the value.
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from graphql import (
-    ArgumentNode,
-    DirectiveNode,
     DocumentNode,
     FieldNode,
     FragmentDefinitionNode,
     GraphQLError,
     GraphQLObjectType,
-    GraphQLScalarType,
-    ListValueNode,
-    Node,
-    ObjectValueNode,
     OperationDefinitionNode,
     OperationType,
-    TypeInfo,
-    TypeInfoVisitor,
-    VariableNode,
-    Visitor,
-    get_named_type,
     parse,
-    type_from_ast,
-    validate,
-    visit,
 )
 from msgspec import Struct
 
 from phantomdb.core._ext.rows.runs.statements import RunCounter
+from phantomdb.core._ext.wire.input_reader import structure_of
 from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.brief import FIELDS_MAX
-from phantomdb.frontends.graphql.coercion import NO_VARIABLES, variables_reader
+from phantomdb.frontends.graphql.coercion import Variables, own_inputs, with_coerced
 from phantomdb.frontends.graphql.errors import (
     BAD_USER_INPUT,
     DOCUMENT_TOO_LARGE,
     INTROSPECTION_DISABLED,
     OPERATION_NOT_FOUND,
     PARSE_FAILED,
-    VALIDATION_FAILED,
     RequestError,
 )
 from phantomdb.frontends.graphql.explain import EXPLAIN
-from phantomdb.frontends.graphql.fields.connections import PAGE_ARGUMENTS
-from phantomdb.frontends.graphql.fields.mutations import WRITTEN_ARGUMENTS, MutationField
-from phantomdb.frontends.graphql.fields.resolvers import ComputedField, ResolverField
 from phantomdb.frontends.graphql.introspection import ROOTS, introspect
-from phantomdb.frontends.graphql.library import RULES, VariableValues, without_suggestions
+from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import Meter
-from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD, WHOLE_ROW, CompiledField, Compiler
-from phantomdb.frontends.graphql.planning.conditions import Slot
+from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, CompiledField, Compiler
 from phantomdb.frontends.graphql.planning.slots import is_one_slot, with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
-from phantomdb.frontends.graphql.schema.enums import lenient
-from phantomdb.frontends.graphql.schema.floats import FiniteFloatsRule
+from phantomdb.frontends.graphql.validation import Uses, fragments_of, validated
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
@@ -77,7 +57,6 @@ if TYPE_CHECKING:
 
 CACHED_STRUCTURES = 100  # of one operation
 NODE_BYTES, FIELD_BYTES = 600, 4000  # about what a node of a syntax tree takes, and a compiled field
-_RULES = (*map(lenient, RULES), FiniteFloatsRule)
 
 
 class CompiledOperation:
@@ -108,24 +87,23 @@ class Operation:
     """An operation of a document that is valid for `schema`."""
 
     def __init__(
-        self, schema: Schema, definition: OperationDefinitionNode, fragments: dict[str, FragmentDefinitionNode]
+        self,
+        schema: Schema,
+        definition: OperationDefinitionNode,
+        fragments: dict[str, FragmentDefinitionNode],
+        uses: Uses,
     ) -> None:
         self.schema, self.definition, self.fragments = schema, definition, fragments
-        nodes = [definition, *fragments.values()]
-        self.introspects = any(
-            isinstance(node, FieldNode) and node.name.value in ROOTS for root in nodes for node in _nodes(root)
-        )
+        self.introspects = uses.introspects
         if self.introspects and not schema.limits.introspection:
             raise RequestError([GraphQLError("Introspection is switched off here.")], INTROSPECTION_DISABLED)
         self.is_explained = any(node.name.value == EXPLAIN.name for node in definition.directives or ())
         self.is_mutation = definition.operation is OperationType.MUTATION
         self.is_subscription = definition.operation is OperationType.SUBSCRIPTION
-        declared = definition.variable_definitions or ()
-        self._types = {node.variable.name.value: type_from_ast(schema.graphql, node.type) for node in declared}
-        self._read_variables = variables_reader(schema, declared, self._types)
-        by_value, self._written = uses(schema, nodes)
-        self._by_value = self._types.keys() if self.introspects else by_value
-        self._plain = {name for name, type_ in self._types.items() if is_one_slot(type_)}.difference(self._by_value)
+        self._variables = Variables(schema, definition.variable_definitions or ())
+        written = uses.written
+        self._by_value = (self._variables.types.keys() if self.introspects else uses.by_value) - written
+        self._uses = {name: name not in written and self._use(name) for name in self._variables.types}
         self._compiled: Bounded[Hashable, CompiledOperation] = Bounded(CACHED_STRUCTURES)
         self.counter: RunCounter | None = None  # of its runs on the fast path
 
@@ -145,45 +123,35 @@ class Operation:
 
     def request(self, inputs: Mapping[str, object]) -> Request:
         """The request for these variables. Raises RequestError if they do not match their definitions in the text."""
-        variables = self._read_variables(inputs) if self._types else NO_VARIABLES
-        structure, parameters = self._structure(variables)
+        variables = self._variables.read(inputs)
+        parameters: list[object] = []
+        structure = structure_of(variables.coerced, self._uses, parameters, len(self.schema.untyped))
         compiled = self._compiled.get(structure)
         if compiled is None:
-            slotted: dict[str, object] = {}
-            self._structure(variables, slotted)
-            compiled = self._compile(VariableValues(variables.sources, slotted), len(parameters), inputs)
-            self._compiled.put(structure, compiled)
+            compiled = self._compiled.put(structure, self._compile(self._slotted(variables), len(parameters), inputs))
         return Request(compiled, parameters, variables)
 
     def compiled_request(self, inputs: Mapping[str, object]) -> Request | None:
         """request(), or None if that would have to compile."""
-        variables = self._read_variables(inputs) if self._types else NO_VARIABLES
-        structure, parameters = self._structure(variables)
-        compiled = self._compiled.get(structure)
+        variables = self._variables.read(inputs)
+        parameters: list[object] = []
+        compiled = self._compiled.get(structure_of(variables.coerced, self._uses, parameters, len(self.schema.untyped)))
         return None if compiled is None else Request(compiled, parameters, variables)
 
-    def _structure(
-        self, variables: VariableValues, slotted: dict[str, object] | None = None
-    ) -> tuple[Hashable, list[Any]]:
-        """Returns the key of the plans, and their parameters. `slotted` gets the variables with Slots in place of
-        values, which only a compiler needs."""
-        parameters: list[object] = []
-        structure: list[object] = [len(self.schema.untyped)]
-        for name, value in variables.coerced.items():
-            if name in self._written:
-                structure.append(name)
-            elif name in self._plain and value is not None:
-                structure.append(name)
-                parameters.append(value)
-                value = None if slotted is None else Slot(len(parameters) - 1)
-            elif name in self._by_value:
-                structure.append((name, repr(value)))
-            else:
-                value, own = with_slots(value, self._types[name], parameters)
-                structure.append((name, own))
-            if slotted is not None:
-                slotted[name] = value
-        return tuple(structure), parameters
+    def _use(self, name: str) -> bool | Callable[[Any, list[Any]], Hashable]:
+        """How plans depend on a variable, for structure_of()."""
+        type_ = self._variables.types[name]
+        if name in self._by_value:
+            return lambda value, _parameters: repr(value)
+        return is_one_slot(type_) or (lambda value, parameters: with_slots(value, type_, parameters)[1])
+
+    def _slotted(self, variables: VariableValues) -> VariableValues:
+        """The variables with a Slot in place of each parameter."""
+        slotted, parameters = dict(variables.coerced), list[object]()
+        for name, value in slotted.items():
+            if self._uses[name] and name not in self._by_value:
+                slotted[name], _ = with_slots(value, self._variables.types[name], parameters)
+        return with_coerced(variables, slotted)
 
     def _compile(
         self, slotted: VariableValues, parameter_count: int, inputs: Mapping[str, object]
@@ -196,7 +164,7 @@ class Operation:
                 members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{root_type.name}"'), False))
             elif nodes[0].name.value in ROOTS:
                 try:
-                    text = introspect(compiler, self.definition, nodes, inputs)
+                    text = introspect(compiler, self.definition, nodes, own_inputs(inputs))
                 except GraphQLError as error:
                     raise RequestError([_with_location(error, nodes[0])], BAD_USER_INPUT) from None
                 members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(text), True))
@@ -240,17 +208,12 @@ def read_operations(schema: Schema, text: str) -> dict[str, Operation]:
 
 def operations_of(schema: Schema, document: DocumentNode) -> dict[str, Operation]:
     """Validates a parsed document, and returns its operations as read_operations() does. May raise RequestError."""
-    errors = validate(schema.graphql, document, _RULES) or [
-        GraphQLError(f"The {node.operation.value} operation is not supported by the schema.", node)
-        for node in document.definitions  # graphql-core has this rule only from 3.3 on
-        if isinstance(node, OperationDefinitionNode) and schema.graphql.get_root_type(node.operation) is None
-    ]
-    if errors:
-        raise RequestError(errors if schema.limits.introspection else without_suggestions(errors), VALIDATION_FAILED)
-    schema.cached_bytes += NODE_BYTES * len(_nodes(document))
-    fragments = {node.name.value: node for node in document.definitions if isinstance(node, FragmentDefinitionNode)}
+    findings, fragments = validated(schema, document), fragments_of(document.definitions)
+    schema.cached_bytes += NODE_BYTES * 2 * findings.node_count  # most have a name
     return {
-        node.name.value if node.name else "": Operation(schema, node, fragments)
+        node.name.value if node.name else "": Operation(
+            schema, node, fragments, findings.uses([node, *fragments.values()])
+        )
         for node in document.definitions
         if isinstance(node, OperationDefinitionNode)
     }
@@ -274,65 +237,3 @@ def select_operation(operations: Mapping[str, Operation], name: str | None) -> O
             OPERATION_NOT_FOUND,
         )
     return next(iter(operations.values()))
-
-
-# -------------------------------------------------------------------- variables
-
-
-def _nodes(root: Node) -> list[Node]:
-    """A node and all its descendants."""
-    below: list[Node] = []
-    waiting: list[object] = [root]
-    while waiting:
-        node = waiting.pop()
-        if isinstance(node, Node):
-            below.append(node)
-            waiting += [getattr(node, key, None) for key in node.keys if key != "loc"]
-        elif isinstance(node, tuple | list):
-            waiting += node
-    return below
-
-
-def uses(schema: Schema, roots: Iterable[Any]) -> tuple[set[str], set[str]]:
-    """Returns the variables on whose value a plan depends, and those on which no plan depends. The first are in
-    directives, in literals of a scalar, or sizes of pages; a mutation writes the second."""
-    info = TypeInfo(schema.graphql)
-    by_value: set[str] = set()
-    written, used = Counter[str](), Counter[str]()
-
-    class Finder(Visitor):
-        def enter(self, node: Node, *_: object) -> None:
-            is_by_value = (
-                isinstance(node, DirectiveNode)
-                or (
-                    isinstance(node, ObjectValueNode | ListValueNode)
-                    and isinstance(get_named_type(info.get_input_type()), GraphQLScalarType | None)
-                )
-                or (
-                    isinstance(node, ArgumentNode)
-                    and (node.name.value in PAGE_ARGUMENTS or isinstance(_meaning(info), ComputedField))
-                )
-            )
-            if is_by_value:
-                by_value.update(_variables(node))
-            if isinstance(node, ArgumentNode):
-                used.update(_variables(node))
-                schema_field = _meaning(info)
-                if isinstance(schema_field, ResolverField) or (
-                    isinstance(schema_field, MutationField) and node.name.value in WRITTEN_ARGUMENTS
-                ):
-                    written.update(_variables(node))
-
-    for root in roots:
-        visit(root, TypeInfoVisitor(info, Finder()))
-    return by_value, {name for name, count in written.items() if used[name] == count}
-
-
-def _meaning(info: TypeInfo) -> object:
-    """The SchemaField of the field that is visited."""
-    field = info.get_field_def()
-    return None if field is None else field.extensions.get(SCHEMA_FIELD)
-
-
-def _variables(root: Node) -> list[str]:
-    return [node.name.value for node in _nodes(root) if isinstance(node, VariableNode)]
