@@ -49,7 +49,7 @@ class Context(QueryMethods):
 
     def frontend(self, name: str) -> Any:
         """The frontend `name` in this transaction."""
-        return self._open().frontend(name)
+        return (self.session if self._is_open else self._open()).frontend(name)  # which checks the savepoints
 
     def row(self, text: str, parameters: Parameters = ()) -> Row | None:
         """The first row of a statement, by the names of its columns; None if there is none. Raises DuplicateColumn if

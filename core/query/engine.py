@@ -338,7 +338,8 @@ class QueryEngine:
             self.copies.stop()
         if self._vector is not None:
             self._vector.stop()
-        self.tables.sequences.give_back()  # first, so that the copies stand at the last commit
+        with contextlib.suppress(PhantomError):  # after a failed sync some numbers are skipped, as after a crash
+            self.tables.sequences.give_back()  # first, so that the copies stand at the last commit
         if self.existing("copies") is not None:
             self.copies.close()
         with self._mutex:

@@ -53,7 +53,8 @@ class Cancellation:
     def check(self) -> None:
         """Raises StatementCancelled or StatementTimeout if the statement must stop, and MemoryBudgetExceeded if the
         calling thread's budget is spent."""
-        if (self.is_cancelled or self.deadline is not None) and (reason := self.reason()) is not None:
+        is_due = self.is_cancelled or (self.deadline is not None and time.monotonic() >= self.deadline)
+        if is_due and (reason := self.reason()) is not None:
             raise reason
         if is_spent():
             raise refusal()

@@ -197,8 +197,10 @@ class Service:
 
     def budget(self, caller: Caller) -> Budget | None:
         """The budget of memory for the request of the calling task."""
-        if (ticket := open_ticket()) is not None:
-            return ticket.budget
+        return self.own_budget(caller) if (ticket := open_ticket()) is None else ticket.budget
+
+    def own_budget(self, caller: Caller) -> Budget | None:
+        """The same for work without a ticket."""
         return None if (memory_bytes := self.memory_bytes(caller)) is None else Budget(memory_bytes)
 
     async def admit(self, request: Request) -> Caller:
@@ -286,7 +288,8 @@ class Service:
         kind: Hashable = None,
     ) -> T:
         """run() for a given caller, in the transaction of `lease` if there is one."""
-        limit_s = self.time_left_s(caller) if limit_s is None else limit_s
+        if limit_s is None:
+            limit_s = self.limits.request_timeout_s if caller.user is None else self.time_left_s(caller)
         execution = Execution(self, caller, lease)
         cancellation = execution.cancellation
         if at_once is not None and (result := execution.try_at_once(at_once)) is not None:

@@ -9,12 +9,12 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
+from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
 from phantomdb.core.storage.transactions import Tries
 from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
-    from phantomdb.core.errors import RetryableConflict
     from phantomdb.core.query.repetition import Repetition
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import KeyTransaction
@@ -24,11 +24,11 @@ T = TypeVar("T")
 
 class SessionTries(Tries):
     """Waits between two attempts as a statement of the session, so that others see the wait and can cancel it. `text`
-    is what they see."""
+    is what they see. `count`: the backend's before the first attempt, if that has run already."""
 
-    def __init__(self, session: Session, text: str = "") -> None:
+    def __init__(self, session: Session, text: str = "", count: int | None = None) -> None:
         super().__init__(RETRY_TIMEOUT_S, session.settings.lock_timeout_s)
-        self._session, self._count, self._text = session, session.backend.count, text
+        self._session, self._count, self._text = session, session.backend.count if count is None else count, text
 
     def note_settings(self) -> None:
         """Keeps a lock_timeout that the attempt has set, since its rollback undoes that before the wait."""
@@ -64,7 +64,7 @@ def run_implicit(
     back, and after a conflict it calls both again. `attempts`: the caller's `session.attempts()`."""
     notices = list(session.notices)
     transaction: KeyTransaction | None = None
-    tries = tries or SessionTries(session)
+    count = session.backend.count
 
     def attempt() -> T:
         nonlocal transaction
@@ -84,7 +84,12 @@ def run_implicit(
             raise conflict
         attempts.drop()
         session.notices[:] = notices
-        session.has_row_work |= tries.is_starving
+        session.has_row_work |= later.is_starving
         return transaction
 
-    return tries.repeat(attempt, undo)
+    try:
+        return attempt()
+    except RetryableConflict as conflict:
+        later = tries or SessionTries(session, count=count)
+        later.wait(conflict, undo(conflict))
+    return later.repeat(attempt, undo)

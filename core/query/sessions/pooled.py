@@ -2,21 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from phantomdb.core.query.sessions.methods import ProgramSession
 from phantomdb.core.roles import CLAIMS
 
-if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.state import OpenDatabase
-    from phantomdb.core.roles import AnyRole
-
 
 class PooledSession(ProgramSession):
-    """`claims`: those of its first borrower, if its borrowers are the users of an application."""
+    """A pool calls start() on a new one, and reset() after each borrower."""
 
-    def __init__(self, database: OpenDatabase, name: str, user: str, role: AnyRole, claims: str | None) -> None:
-        super().__init__(database, name, user, role)
+    def start(self, claims: str | None) -> None:
+        """`claims`: those of its first borrower, if its borrowers are the users of an application."""
         self._log_in(claims)
         self._login, self._new_settings = self.identity.login, self.settings.snapshot()
 

@@ -53,7 +53,7 @@ class Execution:
         self.max_staleness_s, self.term = MAX_STALENESS_S.get(), TERM.get()
         self._address, self._trace_parent, self._target = ADDRESS.get(), TRACE_PARENT.get(), TARGET.get()
         self._schemas = None if caller.user is None else EXPOSURE.get().schemas
-        self._budget = service.budget(caller) if self.ticket is None else self.ticket.budget
+        self._budget = service.own_budget(caller) if self.ticket is None else self.ticket.budget
         self._receipt = RECEIPT.get()
         self.effects: Effects | None = None  # of its run
         if lease is not None:
@@ -237,6 +237,7 @@ class SerialRun(Pipeline, Generic[T]):
         self.is_delivered, self.on_step_aside = True, None
         if (ticket := self._execution.ticket) is not None:
             ticket.release(self._worked_s)
+        del self._execution, self._work  # a timer keeps the job, and the garbage collector would visit all of this
         if self.outcome is None:
             self.wake()
         elif self._error is None:

@@ -6,6 +6,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.core.query.sessions.pooled import PooledSession
+from phantomdb.core.roles import role_named
 from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
@@ -37,7 +38,8 @@ class SessionPool:
         try:
             session = idle.pop()
         except IndexError:
-            session = PooledSession(self._database, database, caller.name, caller.role, claims)
+            session = PooledSession(self._database, database, caller.name, role_named(caller.role))
+            session.start(claims)
         else:
             if claims is not None:
                 session.replace_claims(claims)

@@ -370,7 +370,7 @@ cdef class ParameterOrder:
 cdef object run_prepared(prepared, SessionFields session, parameters):
     """Prepared.run(). It enters Python only if the direct run needs more than its parameters, or gives up."""
     cdef DirectRun direct = prepared.bare
-    if direct is None or session.settings.statement_timeout_s is not None:
+    if direct is None or (session.settings.statement_timeout_s is not None and not session.call_stack.depth):
         return prepared.run(session, parameters)
     result = direct.result(session, parameters)
     return prepared.run_in_session(session, parameters) if result is None else result
