@@ -131,6 +131,7 @@ nav:
       - Design:
           - internals/architecture.md
           - internals/queries.md
+          - internals/requests.md
           - internals/executors.md
           - internals/changes.md
           - internals/tables.md

@@ -40,9 +40,11 @@ OTHER_MODES = [
 NEEDS = {  # by the beginning of a command
     "postgresql": (
         "postgresql.",
+        "graphql.backend",
         "graphql.over_http",
         "graphql.policies",
         "graphql.tracker",
+        "server.doors",
         "server.workers",
         "clusters.workers",
         "report",

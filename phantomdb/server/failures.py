@@ -84,6 +84,11 @@ class Invalid(RequestError):
     code, status, advice = "invalid_request", 422, "the request does not have the expected form"
 
 
+class KeyReused(RequestError):
+    code, status = "idempotency_key_reused", 422
+    advice = "another request has taken effect with this Idempotency-Key; give each request a new one, such as a UUID"
+
+
 class RateLimited(RequestError):
     """A limit of one user. The request has had no effect."""
 

@@ -346,7 +346,8 @@ class Service:
     async def _late_result(self, job: SerialRun[T], execution: Execution, left: Left, limit_s: float) -> T | None:
         """Most jobs end before anything has to watch their time, their client and their key."""
         caller, cancellation = execution.caller, execution.cancellation
-        future = job.outcome = asyncio.get_running_loop().create_future()
+        future: asyncio.Future[T | None] = asyncio.get_running_loop().create_future()
+        job.outcome = future
         forget = self.callers.watch(caller, cancellation.cancel)
         future.add_done_callback(lambda _: forget())
         return await self.result_of(future, cancellation, left, limit_s, may_write=not caller.is_reader, is_late=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import http.client
 import json
 import logging
+import math
 import socket
 from collections.abc import Callable
 from contextlib import closing
@@ -24,6 +25,7 @@ from phantomdb.server.failures import Forbidden
 from phantomdb.server.graphql import http as graphql
 from phantomdb.server.graphql import websocket
 from tests.support.server.protocols import Http, Server
+from tests.support.server.served import served
 from tests.support.waiting import PATIENCE_S, until
 
 pytestmark = pytest.mark.slow
@@ -118,10 +120,30 @@ def test_idle_connections_are_evicted_at_the_connection_limit(serve: Serve, monk
 def test_only_a_named_proxy_is_believed(
     serve: Serve, caplog: pytest.LogCaptureFixture, trusted: tuple[str, ...], logged: str
 ) -> None:
-    caplog.set_level(logging.INFO, "phantomdb.server")
+    caplog.set_level(logging.DEBUG, "phantomdb.server")
     httpx.get(f"{serve(trust_proxy=trusted).url}/health", headers={"x-forwarded-for": "203.0.113.9"})
     record = until(lambda: next((record for record in caplog.records if record.msg == "request"), None))
     assert vars(record)["facts"]["client"] == logged
+
+
+def test_only_requests_that_fail_or_are_slow_are_logged(
+    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    caplog.set_level(logging.INFO, "phantomdb.server")
+    with served() as client:
+        monkeypatch.setattr("phantomdb.server.guard.SLOW_S", math.inf)
+        for text in ("{ item { id } }", "{ nothing }"):
+            client.graphql(text)
+        client.sql("SELECT 1 / 0", status=422)
+        client.get("/health")
+        monkeypatch.setattr("phantomdb.server.guard.SLOW_S", 0)
+        client.get("/caller")
+    facts = [vars(record)["facts"] for record in caplog.records if record.msg == "request"]
+    assert [(one["route"], one["status"], one.get("error")) for one in facts if one["route"] != "/health"] == [
+        ("/graphql", 200, "GRAPHQL_VALIDATION_FAILED"),
+        ("/sql", 422, None),
+        ("/caller", 200, None),
+    ]
 
 
 def test_without_keys_a_proxys_client_is_no_local_user() -> None:

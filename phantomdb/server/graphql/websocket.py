@@ -24,7 +24,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.protocol.errors import Overloaded, Unauthorized
-from phantomdb.server.admission.client import OK
+from phantomdb.server.admission.client import OK, SLOW_S
 from phantomdb.server.callers import run_as
 from phantomdb.server.failures import RateLimited, code_of
 from phantomdb.server.graphql.requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
@@ -285,7 +285,8 @@ class GraphqlSocket:
     def _note(self, route: str, status: str, started_s: float) -> None:
         duration_s, client = time.perf_counter() - started_s, self._socket.client
         self._service.admission.counters.note(("websocket", route, "", status), duration_s)
-        log.info(
+        log.log(
+            logging.INFO if status != OK or duration_s >= SLOW_S else logging.DEBUG,
             "request",
             extra={
                 "facts": {

@@ -27,6 +27,7 @@ from phantomdb.server.users.exposure import EXPOSURE
 from phantomdb.server.users.tickets import open_ticket
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.pooled import PooledSession
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.authentication import Caller
@@ -47,6 +48,8 @@ class Execution:
     """Made in the request's task, whose context variables it reads. The session is a borrowed one, or that of a lease,
     which the request holds until leave()."""
 
+    _borrowed: tuple[PooledSession, Idle] | None = None
+
     def __init__(self, service: Service, caller: Caller, lease: Lease | None = None) -> None:
         self.service, self.caller, self.lease = service, caller, lease
         self.cancellation, self.ticket = Cancellation(), open_ticket()
@@ -63,19 +66,23 @@ class Execution:
         if self.lease is not None:
             self.service.leases.give_back(self.lease)
 
-    def _borrow(self) -> tuple[Session, Idle | None]:
+    def _borrow(self) -> Session:
         user = self.caller.user
         if self.lease is None:
-            session, idle = self.service.sessions.lend(self._target.database, self.caller)
+            self._borrowed = self.service.sessions.lend(self._target.database, self.caller)
+            session: Session = self._borrowed[0]
         else:
-            session, idle = self.lease.session, None
+            session = self.lease.session
         backend, session.identity.exposed_schemas = session.backend, self._schemas
         backend.protocol, backend.address, backend.trace_parent = "http", self._address, self._trace_parent
         backend.subject = "" if user is None else user.label
-        return session, idle
+        return session
 
-    def _give_back(self, session: Any, idle: Idle) -> None:
+    def _give_back(self) -> None:
         """An interrupt or a lack of memory may have come at any point, so such a session is not used again."""
+        if self._borrowed is None:
+            return
+        (session, idle), self._borrowed = self._borrowed, None
         if self.cancellation.is_cancelled or (self._budget is not None and self._budget.is_spent):
             session.close()
         else:
@@ -97,21 +104,20 @@ class Execution:
 
     def in_loop(self, work: SessionFunction[T | None]) -> T | None:
         """try_at_once() without its conditions, for work whose result is only a hint: this node may be behind."""
-        began_s, idle = time.monotonic(), None
+        began_s = time.monotonic()
         forbid_disk_reads(True)
         thread.may_wait = False
         try:
             if self._target.is_named:
                 self._target.require(self.service.database.queries.tables.catalogs.local(), self.caller)
-            session, idle = self._borrow()
+            session = self._borrow()
             return work(session) if self._budget is None else run_within(self._budget, partial(work, session))
         except AT_ONCE_ERRORS:
             return None
         finally:
             thread.may_wait = True
             forbid_disk_reads(False)
-            if idle is not None:
-                self._give_back(session, idle)
+            self._give_back()
             if self.ticket is not None:
                 self.ticket.charge(time.monotonic() - began_s)
 
@@ -129,7 +135,7 @@ class Execution:
             )
             if self.term is not None and self.term.is_remote:  # a follower's WebSocket outlives its term
                 self.term = term
-        session, idle = self._borrow()
+        session = self._borrow()
         session.within, session.pipeline = cancellation, pipeline
         if near is not None:
             session.commits = OnlyReads()
@@ -153,8 +159,7 @@ class Execution:
         finally:
             session.within = session.pipeline = None
             del service.working[cancellation]
-            if idle is not None:
-                self._give_back(session, idle)
+            self._give_back()
 
     def _in_target(self, work: SessionFunction[T], session: Session) -> T:
         if self.lease is None:

@@ -43,11 +43,6 @@ RECEIPT: ContextVar[Receipt | None] = ContextVar("receipt", default=None)  # in 
 Answer = tuple[int, str, bytes]  # status, media type, body
 
 
-class KeyReused(failures.RequestError):
-    code, status = "idempotency_key_reused", 422
-    advice = "another request has taken effect with this Idempotency-Key; give each request a new one, such as a UUID"
-
-
 class Repeated(Exception):
     """Takes a request back from its route, since another copy has committed."""
 
@@ -138,7 +133,7 @@ class Receipt:
         """The answer of the copy that has left this row. Raises KeyReused and AnswerLost."""
         digest, answer = unpacked(row)[2]
         if digest != self.request.digest():
-            raise KeyReused
+            raise failures.KeyReused
         if answer is None:
             raise AnswerLost(
                 "the request has taken effect, wholly or in part, but its answer is not stored: it was a stream or "

@@ -18,7 +18,7 @@ from collections import deque
 from collections.abc import Hashable, Sequence
 from contextlib import suppress
 from time import monotonic
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core.support.bounded import Bounded
 
@@ -49,8 +49,8 @@ class Job(Protocol):
         """The job goes on beside others. Any thread may call this, once."""
 
     @staticmethod
-    def settle(jobs: Sequence[Job]) -> None:
-        """Returns when the outcomes of these jobs may be shown. It raises nothing."""
+    def settle(jobs: Sequence[Any]) -> None:
+        """Returns when the outcomes of these jobs of its own class may be shown. It raises nothing."""
 
     def deliver(self) -> None:
         """Hands over the outcome, in the loop's thread. Without perform(), the job has been declined."""
