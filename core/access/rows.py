@@ -27,6 +27,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, SUBQUERY, facts
 from phantomdb.core.query.changes.policies import RowChecks, Verdicts
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN, PendingChecks, RowTransaction
 from phantomdb.core.tables.writer import TableWriter
 
@@ -37,6 +38,9 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.rules import TableRules
+
+CACHED_WRITES = 100  # sets of columns, of one role in one table
+_set = object.__setattr__
 
 
 class RowTest:
@@ -110,6 +114,25 @@ def masking(
     )
 
 
+class _TableRights:
+    """What a role may do with the rows of one table, as far as that has been asked. Only permissions are kept, so each
+    refusal is worded by the check itself. `writes`: the events, each with the columns that it assigns to."""
+
+    __slots__ = ("has_policies", "is_readable", "is_writable", "mask", "table", "writes")
+
+    def __init__(self, rights: Rights, table: Table) -> None:
+        self.table, self.mask, self.has_policies = table, masking(rights, table), rights.has_policies(table)
+        self.is_readable = self.is_writable = False
+        self.writes: Bounded[tuple[object, ...], None] = Bounded(CACHED_WRITES)
+
+
+def _table_rights(rights: Rights, table: Table) -> _TableRights:
+    known: _TableRights | None = rights.cache.get((_TableRights, table.id))
+    if known is None or known.table is not table:
+        known = rights.cache[_TableRights, table.id] = _TableRights(rights, table)
+    return known
+
+
 def hide_values(error: QueryError, rights: Rights, catalog: Catalog) -> None:
     """Removes the values of a row from the error of a constraint, unless the role may read all of its table."""
     if error.detail and isinstance(error, IntegrityViolation | CheckOptionViolation):
@@ -147,17 +170,17 @@ class _SnapshotVerdicts:
 class GuardedRows(RowTransaction):
     """The rows of a transaction as its session's role may use them. All state is that of `unguarded`."""
 
-    __slots__ = ("_last_writer", "_masks", "_unguarded", "_verdicts", "session")
+    __slots__ = ("_last_writer", "_unguarded", "_verdicts", "session")
     _last_writer: GuardedRows | None  # by its own rows
-    _masks: dict[int, Callable[[Row], Row] | None]
     _unguarded: RowTransaction
     _verdicts: _SnapshotVerdicts | None
     session: SessionState
 
     def __init__(self, session: SessionState, rows: RowTransaction, verdicts: _SnapshotVerdicts | None = None) -> None:
-        own = {"session": session, "_unguarded": rows, "_masks": {}, "_verdicts": verdicts, "_last_writer": None}
-        for name, value in own.items():
-            object.__setattr__(self, name, value)
+        _set(self, "session", session)
+        _set(self, "_unguarded", rows)
+        _set(self, "_verdicts", verdicts)
+        _set(self, "_last_writer", None)
 
     def for_statement(self) -> GuardedRows:
         """Returns the same rows for a statement that reads or changes many rows of one table. They run a policy's
@@ -169,7 +192,7 @@ class GuardedRows(RowTransaction):
         if before is not None and before is self._last_writer:
             return before
         rows = self.for_statement()
-        object.__setattr__(self, "_last_writer", rows)
+        _set(self, "_last_writer", rows)
         return rows
 
     @property
@@ -226,13 +249,13 @@ class GuardedRows(RowTransaction):
 
     def mask(self, table: Table) -> Callable[[Row], Row] | None:
         """Returns masking() for the table. Raises InsufficientPrivilege if the role may read nothing of the table."""
-        if table.id not in self._masks:
-            rights = self.rights
+        known = _table_rights(rights := self.rights, table)
+        if not known.is_readable:
             rights.require_use(table)
             rights.require_current(table)
             rights.require("select", table, ())
-            self._masks[table.id] = masking(rights, table)
-        return self._masks[table.id]
+            known.is_readable = True
+        return known.mask
 
     def shown(self, table: Table, row: Row | None, command: str = "select") -> Row | None:
         """Returns a whole row as the role sees it, or None if the policies for `command` hide it."""
@@ -275,12 +298,14 @@ class GuardedWriter(TableWriter):
     def __init__(self, rules: TableRules, rows: GuardedRows, unfinished: Unfinished) -> None:
         self._shared, self._table, self._rights = rows, rules.table, rows.rights
         self._own: GuardedRows | None = None
-        self._rights.require_use(rules.table)
-        require_calls_of_writes(rows.catalog, rules.table)
+        known = self._known = _table_rights(self._rights, rules.table)
+        if not known.is_writable:
+            self._rights.require_use(rules.table)
+            require_calls_of_writes(rows.catalog, rules.table)
+            known.is_writable = True
         rows.session.identity.require_writing("change rows")
         super().__init__(rules, rows.unguarded, unfinished)
         rows.fence_all(self._rights.role_ids, writes=True)
-        self._mask = masking(self._rights, rules.table)
 
     @property
     def _guarded(self) -> GuardedRows:
@@ -293,27 +318,31 @@ class GuardedWriter(TableWriter):
         return self._guarded.get(self.layout, row_key)
 
     def insert(self, values: Sequence[object], arbiter: int | None = None) -> Row | None:
-        table = self._table
-        given = [column.id for column, value in zip(table.columns, values, strict=True) if value is not DEFAULT]
-        self._rights.require("insert", table, given)
-        self._rights.require_sequences(table, given)
-        require_unrevoked_in_write(self._shared.catalog, self._rights, table, "INSERT", given)
+        self._require_write("INSERT", [position for position, value in enumerate(values) if value is not DEFAULT])
         return self._checked(super().insert, values, arbiter)
 
     def update(self, row_key: bytes, old: Row, values: Sequence[object]) -> Row | None:
-        columns = self._table.columns
-        changed = [position for position, value in enumerate(values) if value is not old[position]]
-        given = [columns[position].id for position in changed if columns[position].generated is None]
-        self._rights.require("update", self._table, given)
-        require_unrevoked_in_write(self._shared.catalog, self._rights, self._table, "UPDATE", given)
+        self._require_write("UPDATE", [position for position, value in enumerate(values) if value is not old[position]])
         return self._checked(super().update, row_key, old, values) if self.may_update(row_key) else None
+
+    def _require_write(self, event: str, positions: Sequence[int]) -> None:
+        """Checks the grants for an "INSERT", "UPDATE" or "DELETE" that assigns to the columns at these positions."""
+        if (key := (event, *positions)) in self._known.writes:
+            return
+        table, rights = self._table, self._rights
+        columns = [table.columns[position] for position in positions]
+        given = [column.id for column in columns if event == "INSERT" or column.generated is None]
+        rights.require(event.lower(), table, None if event == "DELETE" else given)
+        if event == "INSERT":
+            rights.require_sequences(table, given)
+        require_unrevoked_in_write(self._shared.catalog, rights, table, event, given)
+        self._known.writes.put(key, None)
 
     def may_update(self, row_key: bytes) -> bool:
         return self._stored(row_key, "update") is not None
 
     def delete(self, row_key: bytes) -> bool:
-        self._rights.require("delete", self._table)
-        require_unrevoked_in_write(self._shared.catalog, self._rights, self._table, "DELETE")
+        self._require_write("DELETE", ())
         return self._stored(row_key, "delete") is not None and super().delete(row_key)
 
     def holder(self, index: int, values: Sequence[object]) -> bytes | None:
@@ -331,21 +360,21 @@ class GuardedWriter(TableWriter):
         return row_key
 
     def _stored(self, row_key: bytes, command: str) -> Row | None:
-        return self._guarded.shown(self._table, self._guarded.unguarded.get(self.layout, row_key), command)
+        return self._guarded.shown(self._table, self._transaction_rows.get(self.layout, row_key), command)
 
     def _checked(self, change: Callable[..., Row | None], *arguments: object) -> Row | None:
         """Calls `change` with the policies checked for this row alone, not for the rows that its foreign keys
         change."""
-        require = partial(self._require, self._guarded)
-        set_checks(self, ((None, require),) if self._rights.has_policies(self._table) else ())
+        rows, known = self._guarded, self._known
+        set_checks(self, ((None, partial(self._require, rows)),) if known.has_policies else ())
         try:
             row = change(*arguments)
         except QueryError as error:
-            hide_values(error, self._rights, self._guarded.catalog)
+            hide_values(error, self._rights, self._shared.catalog)
             raise
         finally:
             set_checks(self, ())
-        return row if row is None or self._mask is None else self._mask(row)
+        return row if row is None or known.mask is None else known.mask(row)
 
     def _require(self, rows: GuardedRows, command: str, is_new: bool, row: Sequence[object]) -> None:
         if (message := rows.failed(self._table, command, row, is_new=is_new)) is not None:

@@ -22,9 +22,9 @@ from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.routes import FunctionBodies, Route, hash_slot_function, route_of
 from phantomdb.core.values import Kind
 from phantomdb.core.values.casts import caster
+from phantomdb.frontends.graphql.fields.columns import stored_value
 from phantomdb.frontends.graphql.fields.functions import CompiledCall
 from phantomdb.frontends.graphql.fields.mutations import CompiledMutation
-from phantomdb.frontends.graphql.fields.writing import stored_value
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog

@@ -7,14 +7,15 @@ append: {tags: ["a"]}          tags || '{a}'              the same
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from decimal import Decimal
+from functools import lru_cache
 from typing import Any
 
 from graphql import GraphQLError
 
 from phantomdb.core.functions.registry import resolve
-from phantomdb.core.values import BIGINT, JSON, JSON_NULL
+from phantomdb.core.values import BIGINT, JSON, JSON_NULL, Type
 from phantomdb.core.values.casts import caster
 from phantomdb.frontends.graphql.planning.compiler import Arguments
 from phantomdb.frontends.graphql.planning.records import stored_value
@@ -23,13 +24,19 @@ from phantomdb.frontends.graphql.schema.inputs import COMBINATIONS
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE
 
+_CHANGES = "set", *COMBINATIONS
+
 
 def changes_of(arguments: Arguments) -> Arguments:
-    """`set` and the COMBINATIONS of an update, each as an object. Raises GraphQLError if it has none of them."""
-    names = "set", *COMBINATIONS
-    if all(arguments.get(name) is None for name in names):
+    """`set` and the given COMBINATIONS of an update, each as an object. Raises GraphQLError if it has none."""
+    changes: dict[str, Any] = {"set": {}}
+    is_given = False
+    for name in _CHANGES:
+        if (change := arguments.get(name)) is not None:
+            changes[name], is_given = change, True
+    if not is_given:
         raise GraphQLError("an update needs set or inc, merge or append")
-    return {name: arguments.get(name) or {} for name in names}
+    return changes
 
 
 def combinations_of(
@@ -78,9 +85,16 @@ def _sum(item: Attribute, value: object, step: object) -> object:
         return step if item.path else None
     if isinstance(value, bool) or not isinstance(value, int | float | Decimal):
         raise GraphQLError(f"inc: {item.name} is no number in one of the documents", extensions={"code": OTHER_TYPE})
-    types = [BIGINT if isinstance(one, int) else type_of(one) for one in (value, step)]
+    left = None if isinstance(value, int) else type_of(value)
+    right = None if isinstance(step, int) else type_of(step)
+    return _adder(left, right, None if item.path else item.type)(value, step)
+
+
+@lru_cache(maxsize=256)
+def _adder(left: Type | None, right: Type | None, result: Type | None) -> Callable[[object, object], object]:
+    """SQL's operator for numbers of these types; None: a whole number. `result` None: of the operator's type."""
+    types = [left or BIGINT, right or BIGINT]
     plus = resolve("+", types)
-    total = plus.overload.python(
-        *[caster(own, wanted)(one) for own, wanted, one in zip(types, plus.arguments, (value, step), strict=True)]
-    )
-    return total if item.path else caster(plus.result, item.type)(total)
+    add, (first, second) = plus.overload.python, map(caster, types, plus.arguments)
+    stored = caster(plus.result, result or plus.result)
+    return lambda value, step: stored(add(first(value), second(step)))

@@ -180,6 +180,7 @@ class CompiledMutation(Struct, frozen=True):
     target: plan.Query | None
     returned: plan.Query | None
     statements: Statements | None = None  # of a counted update or deletion
+    is_number: bool = False  # the role may not read the new rows, and gets their number
 
     def _is_one_statement(self, arguments: Arguments) -> bool:
         """Whether no rows of relations are written."""
@@ -220,7 +221,7 @@ class CompiledMutation(Struct, frozen=True):
                 )
         elif self.schema_field.verb != "delete":
             rows = [()] * len(keys)
-        if not entity.row_key:
+        if self.is_number:
             return len(rows)
         return rows if not self.is_nullable else rows[0] if rows else None
 
@@ -249,7 +250,8 @@ class MutationField(SchemaField, Struct, frozen=True):
         if self.entity.is_view:
             return view_mutation(compiler, name, nodes, self.entity, self.verb, shape, read)
         if not self.entity.row_key:
-            return CompiledMutation(name, nodes, ValueShape(json_writer.INTEGER), False, self, schema, read, None, None)
+            shape = ValueShape(json_writer.INTEGER)
+            return CompiledMutation(name, nodes, shape, False, self, schema, read, None, None, is_number=True)
         type_ = schema.object_type(self.entity)
         if self.verb in ("update", "delete"):
             rows = Selection(RowSource(compiler, self.entity))

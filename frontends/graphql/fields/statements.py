@@ -27,8 +27,9 @@ from phantomdb.core.values import Composite, composed
 from phantomdb.core.values.casts import record_of
 from phantomdb.frontends.graphql.coercion import ArgumentsReader
 from phantomdb.frontends.graphql.fields.basic import where
+from phantomdb.frontends.graphql.fields.columns import columns_of, name_column
 from phantomdb.frontends.graphql.fields.combinations import changes_of, combinations_of
-from phantomdb.frontends.graphql.fields.writing import name_column, require_room, values_of
+from phantomdb.frontends.graphql.fields.writing import require_room
 from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import WRITE_FEWER, Meter
 from phantomdb.frontends.graphql.planning.calls import ReturnedSource
@@ -124,14 +125,14 @@ class Statements:
         return quote_ident(self._columns[number][0])
 
     def _insert(self, run: Run, row: Arguments) -> Result:
-        values = {column: value for (column, _), value in values_of(self.entity, row).items()}
+        values = {column: value for (column, _), value in columns_of(self.entity).values_of(row).items()}
         marks = ", ".join(f"${number + 1}" for number in range(len(values)))
         source = f"({', '.join(map(self._column, values))}) VALUES ({marks})" if values else "DEFAULT VALUES"
         return self._execute(run, f"INSERT INTO {self._target} {source}", values, None)
 
     def _update(self, run: Run, arguments: Arguments) -> Result:
         changes = changes_of(arguments)
-        given = values_of(self.entity, changes["set"])
+        given = columns_of(self.entity).values_of(changes["set"])
         values = {column: value for (column, _), value in given.items()}
         forms = dict.fromkeys(values, "{1}")
         steps = combinations_of(self.entity, changes, given)

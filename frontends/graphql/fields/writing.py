@@ -16,33 +16,28 @@ too, and so is each row of a junction table that connects two rows."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from graphql import GraphQLError
 
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
 from phantomdb.core.errors.statements import InsufficientPrivilege, QueryError, RowNotWanted
 from phantomdb.core.plans import plan
-from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.values import Type
 from phantomdb.frontends.graphql.fields.basic import has_related, require_conditions, where
+from phantomdb.frontends.graphql.fields.columns import Row, Values, columns_of, name_column
 from phantomdb.frontends.graphql.fields.combinations import changes_of, combinations_of, combined
 from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS, Meter
-from phantomdb.frontends.graphql.planning import records
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource, Run, Selection
 from phantomdb.frontends.graphql.planning.conditions import Slot, has_key
 from phantomdb.frontends.graphql.planning.slots import type_of, with_slots
 from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.comments import READ
 from phantomdb.frontends.graphql.schema.inputs import UPSERT_BY, takes_upsert_by
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Junction, Relation
 
-Row = tuple[Any, ...]
 Written = list[tuple[bytes, Row]]  # (row key, row)
-Values = dict[tuple[int, tuple[str, ...]], Any]  # by column and path of the field in it
 
 
 class MutationWriter:
@@ -74,7 +69,8 @@ class MutationWriter:
         self._statement = RowStatement(self._run.rows)
 
     def _note(self, entity: Entity, count: int) -> None:
-        self._counts[entity.table.id] = self._counts.get(entity.table.id, 0) + count
+        table = entity.relation.id
+        self._counts[table] = self._counts.get(table, 0) + count
 
     # ---------------------------------------------------------------- new rows
 
@@ -85,10 +81,15 @@ class MutationWriter:
         `may_skip`: a row that a trigger does not want is left out, and is no error."""
         self._note(entity, len(rows))
         require_room(self._run, self._schema, len(rows))
-        values = [values_of(entity, item) | (links[index] if links else {}) for index, item in enumerate(rows)]
-        for name, relation in entity.relations.items():
-            if relation.refers:
-                self._insert_parents(relation, [item.get(name) for item in rows], values)
+        columns = columns_of(entity)
+        values = list(map(columns.values_of, rows))
+        if links:
+            for own, link in zip(values, links, strict=True):
+                own.update(link)
+        named = set[str]().union(*rows) if entity.relations else ()
+        for relation in columns.parents:
+            if relation.name in named:
+                self._insert_parents(relation, [item.get(relation.name) for item in rows], values)
         written: Written = []
         kept: list[Arguments] = []
         for item, own in zip(rows, values, strict=True):
@@ -101,27 +102,31 @@ class MutationWriter:
                 raise RowNotWanted(table=entity.table.name)  # which also takes back the parents
         if entity.table.triggers:
             self._end_statement()
-        for name, relation in entity.relations.items():
+        for relation in columns.children:
+            if (name := relation.name) not in named:
+                continue
             if relation.junction is not None:
                 for item, (_, row) in zip(kept, written, strict=True):
                     self._write_links(entity, relation, relation.junction, item.get(name) or {}, row)
-            elif not relation.refers:
+            else:
                 self._insert_children(entity, relation, [item.get(name) for item in kept], written)
         return written
 
     def _new(self, entity: Entity, values: Values, arbiter: int | None = None) -> tuple[bytes, Row] | None:
         """Inserts one row as TableWriter.insert() does."""
-        _require_unomitted(entity, "insert", values)
-        writer = self._statement.writer(entity.table.id)
-        row = writer.insert(_changed(entity, values)(None), arbiter)
+        columns = columns_of(entity)
+        columns.require_unomitted("insert", values)
+        writer = self._statement.writer(entity.relation.id)
+        row = writer.insert(columns.changed(None, values), arbiter)
         return None if row is None else (writer.last_key, row)
 
     def _replaced(self, entity: Entity, key: bytes, old: Row, values: Values) -> tuple[bytes, Row] | None:
         """Updates one row that the request has named, so that a policy's refusal is an error. None: a trigger keeps it
         as it is, or the statement has changed it before."""
-        _require_unomitted(entity, "update", values)
+        columns = columns_of(entity)
+        columns.require_unomitted("update", values)
         writer = self._statement.writer(entity.table.id)
-        if (row := writer.update(key, old, _changed(entity, values)(old))) is not None:
+        if (row := writer.update(key, old, columns.changed(old, values))) is not None:
             return writer.last_key, row
         if writer.may_update(key):
             return None
@@ -224,7 +229,8 @@ class MutationWriter:
 
     def update(self, entity: Entity, keys: Sequence[bytes], arguments: Arguments) -> list[bytes]:
         """Updates rows and returns their new keys. `arguments`: as changes_of() gives them."""
-        changes = arguments["set"]
+        changes, columns = arguments["set"], columns_of(entity)
+        has_related = not entity.relations.keys().isdisjoint(changes) and any(map(changes.get, entity.relations))
         if len(keys) > 1 and (
             name := next(
                 (
@@ -236,20 +242,20 @@ class MutationWriter:
             )
         ):
             raise GraphQLError(f"{name}: a row cannot be connected to {len(keys)} rows")
-        has_parent = _inserts_parent(entity, changes)
+        has_parent = has_related and _inserts_parent(entity, changes)
         if has_parent and not any(map(self._statement.writer(entity.table.id).may_update, keys)):
             return []
         values = self._with_references(entity, changes)
-        _require_unomitted(entity, "update", values)
-        writer = self._statement.writer(entity.table.id)
-        change = _combined(entity, values, arguments)
-        has_related = any(changes.get(name) for name in entity.relations)
+        columns.require_unomitted("update", values)
+        writer = self._statement.writer(entity.relation.id)
+        steps = combinations_of(entity, arguments, values)
         written: list[bytes] = []
         updated: list[tuple[Row, Row]] = []  # only if they are needed: there may be millions
         for key in keys:
-            old = writer.get(key)
-            row = None if old is None else writer.update(key, old, change(old))
-            if old is not None and row is not None:
+            if (old := writer.get(key)) is None:
+                continue
+            new = values | _combined(entity, steps, old) if steps else values
+            if (row := writer.update(key, old, columns.changed(old, new))) is not None:
                 written.append(writer.last_key)
                 if has_related:
                     updated.append((old, row))
@@ -271,9 +277,10 @@ class MutationWriter:
 
     def _with_references(self, entity: Entity, inputs: Arguments) -> Values:
         """The values of a row, including the references to the rows that it is connected to."""
-        values = values_of(entity, inputs)
-        for relation in entity.relations.values():
-            if relation.refers and inputs.get(relation.name):
+        columns = columns_of(entity)
+        values = columns.values_of(inputs)
+        for relation in columns.parents:
+            if inputs.get(relation.name):
                 [(verb, what)] = inputs[relation.name].items()
                 target = self._schema.entities[relation.target]
                 if verb == "insert":
@@ -313,7 +320,9 @@ class MutationWriter:
         for wanted in actions.get("connect") or ():
             self._step()
             key, child = self._one(target, wanted)
-            if (new := _changed(target, link)(child)) == list(child):  # connected already, whether or not this is done
+            if (new := columns_of(target).changed(child, link)) == list(
+                child
+            ):  # connected already, whether or not this is done
                 self._statement.writer(target.table.id).update(key, child, new)
             elif self._replaced(target, key, child, link) is None:
                 raise RowNotWanted(table=target.table.name)
@@ -326,7 +335,7 @@ class MutationWriter:
     ) -> None:
         """Runs the actions on a many-to-many relation of a row. Rows that are connected already stay so."""
         between, target = self._schema.entities[junction.table], self._schema.entities[relation.target]
-        own = [_value_of(entity, row, item) for item in relation.attributes]
+        own = [columns_of(entity).value_of(row, item) for item in relation.attributes]
         for action, verb in (("disconnect", "delete"), ("connect", "insert"), ("insert", "insert")):
             if actions.get(action) is not None and verb not in between.verbs:
                 raise InsufficientPrivilege(
@@ -346,7 +355,7 @@ class MutationWriter:
             others += [new for _, new in self.insert(target, actions["insert"])]
         places = (*relation.target_attributes, *junction.onward.attributes)
         for other in others:
-            values = own + [_value_of(target, other, item) for item in junction.onward.target_attributes]
+            values = own + [columns_of(target).value_of(other, item) for item in junction.onward.target_attributes]
             link: Values = {}
             for item, value in zip(places, values, strict=True):  # the references may share a column, such as a tenant
                 if value is None or link.setdefault((item.column, item.path), value) != value:
@@ -365,7 +374,7 @@ class MutationWriter:
         self, target: Entity, relation: Relation, entity: Entity, row: Row, conditions: Arguments | None = None
     ) -> list[bytes]:
         """Keys of the rows that are related to a row and pass a where."""
-        values = [_value_of(entity, row, own) for own in relation.attributes]
+        values = [columns_of(entity).value_of(row, own) for own in relation.attributes]
         return [] if None in values else self._search(target, conditions or {}, relation.target_attributes, values)
 
     def _one(self, entity: Entity, conditions: Arguments) -> tuple[bytes, Row]:
@@ -420,27 +429,11 @@ def _draws_key(entity: Entity, index: int, values: Values) -> bool:
 
 def _of_parents(entity: Entity, inputs: Arguments) -> list[Arguments | None]:
     """What a request has under each relation to a row that the entity refers to."""
-    return [inputs.get(name) for name, relation in entity.relations.items() if relation.refers]
+    return [inputs.get(relation.name) for relation in columns_of(entity).parents]
 
 
 def _inserts_parent(entity: Entity, changes: Arguments) -> bool:
     return any(action and "insert" in action for action in _of_parents(entity, changes))
-
-
-def _require_unomitted(entity: Entity, verb: str, values: Values) -> None:
-    """Refuses what a comment omits, which a relation or an upsert could still write. A column that is omitted as a
-    whole serves its relation."""
-    names = [entity.name] if verb in entity.tags.omitted else []
-    for item in _given(entity).values():
-        if verb in item.tags.omitted and READ not in item.tags.omitted and (item.column, item.path) in values:
-            names.append(item.name)
-    if names:
-        raise InsufficientPrivilege(f"{names[0]} takes no {verb}: its comment says @omit", table=entity.table.name)
-
-
-def _given(entity: Entity) -> Mapping[str, Attribute]:
-    """The attributes that the role may write."""
-    return entity.attributes if entity.grants is None else {**entity.grants.inserted, **entity.grants.updated}
 
 
 def _parameter_type(item: Attribute, value: object) -> Type:
@@ -456,21 +449,16 @@ def require_room(run: Run, schema: SchemaBase, count: int) -> None:
         raise GraphQLError(f"a request may write {most} rows", extensions={"code": TOO_MANY_ROWS})
 
 
-def _combined(entity: Entity, values: Values, changes: Arguments) -> Callable[[Row], list[object]]:
-    """_changed(), with the combinations of an update."""
-    steps = combinations_of(entity, changes, values)
-
-    def change(old: Row) -> list[object]:
-        results: Values = {}
-        for kind, item, operand in steps:
-            try:
-                results[item.column, item.path] = combined(kind, item, _value_of(entity, old, item), operand)
-            except QueryError as error:
-                name_column(error, entity, item)
-                raise
-        return _changed(entity, values | results)(old)
-
-    return change if steps else _changed(entity, values)
+def _combined(entity: Entity, steps: Sequence[tuple[str, Attribute, object]], old: Row) -> Values:
+    """The values that combinations_of() give a row."""
+    columns, results = columns_of(entity), Values()
+    for kind, item, operand in steps:
+        try:
+            results[item.column, item.path] = combined(kind, item, columns.value_of(old, item), operand)
+        except QueryError as error:
+            name_column(error, entity, item)
+            raise
+    return results
 
 
 def _as_lists(actions: Arguments) -> dict[str, object]:
@@ -487,7 +475,7 @@ def _as_lists(actions: Arguments) -> dict[str, object]:
 def _link(entity: Entity, row: Row, relation: Relation) -> Values:
     """The values of a relation's attributes in rows that refer to `row`."""
     return {
-        (other.column, other.path): _value_of(entity, row, own)
+        (other.column, other.path): columns_of(entity).value_of(row, own)
         for own, other in zip(relation.attributes, relation.target_attributes, strict=True)
     }
 
@@ -502,67 +490,4 @@ def _refer(relation: Relation, values: Values, target: Entity, row: Row | None) 
     for own, other in zip(relation.attributes, relation.target_attributes, strict=True):
         if (own.column, own.path) in values:
             raise GraphQLError(f"{relation.name} and {own.name} are both given: leave one of them out")
-        values[own.column, own.path] = None if row is None else _value_of(target, row, other)
-
-
-def _value_of(entity: Entity, row: Row, attribute: Attribute) -> object:
-    value = row[next(index for index, column in enumerate(entity.table.columns) if column.id == attribute.column)]
-    for name in attribute.path:
-        value = value.get(name) if isinstance(value, dict) else None
-    return value
-
-
-def values_of(entity: Entity, inputs: Arguments) -> Values:
-    """The attributes' values in a request, as columns and documents store them."""
-    values: Values = {}
-    for name, item in _given(entity).items():
-        if name in inputs:
-            if (item.column, item.path) in values:
-                raise GraphQLError(f"{name} and the text of its column are both given: leave one of them out")
-            values[item.column, item.path] = stored_value(entity, item, inputs[name])
-    return values
-
-
-def stored_value(entity: Entity, item: Attribute, value: object) -> object:
-    """An attribute's value in a request, as its column or document stores it."""
-    if entity.is_collection:
-        return value
-    try:
-        return records.stored_value(item.type, item.record, value)
-    except QueryError as error:
-        name_column(error, entity, item)
-        raise
-
-
-def name_column(error: QueryError, entity: Entity, item: Attribute) -> None:
-    """Says in an error that it is about the value of an attribute."""
-    if isinstance(table := entity.relation, Table) and not item.path:
-        error.table, error.column = table.name, table.column_by_id(item.column).name
-
-
-def _changed(entity: Entity, values: Values) -> Callable[[Row | None], list[object]]:
-    """A function from a row, or None for a new one, to the row with new values."""
-    columns = entity.table.columns
-
-    def change(old: Row | None) -> list[object]:
-        row = [DEFAULT] * len(columns) if old is None else list(old)
-        for index, column in enumerate(columns):
-            if (column.id, ()) in values:
-                row[index] = values[column.id, ()]
-        if entity.is_collection:  # the last column has the document's fields
-            document = row[-1] if isinstance(row[-1], dict) else {}
-            if row[0] is DEFAULT:
-                row[0] = document.get(FLEXIBLE_KEY, DEFAULT)
-            for (_, path), value in values.items():
-                if path:
-                    document = _with(document, path, value)
-            row[-1] = document
-        return row
-
-    return change
-
-
-def _with(document: object, path: tuple[str, ...], value: object) -> dict[str, Any]:
-    """A copy of a document with another value at a path."""
-    members = document if isinstance(document, dict) else {}
-    return {**members, path[0]: value if len(path) == 1 else _with(members.get(path[0]), path[1:], value)}
+        values[own.column, own.path] = None if row is None else columns_of(target).value_of(row, other)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any, TypeVar
 
 from graphql import GraphQLError
@@ -95,12 +96,17 @@ def planned_value(builder: Builder, type_: Type, entity: Entity | None, given: A
 
 def stored_value(type_: Type, entity: Entity | None, given: Any) -> Any:
     """A value of a request as a column of the type stores it. `entity`: of its objects, if it has any."""
-    if given is None:
-        return None
+    return None if given is None else storing(type_, entity)(given)
+
+
+def storing(type_: Type, entity: Entity | None) -> Callable[[Any], Any]:
+    """stored_value() for the values of one type that are not null."""
     if type_ == JSON_TEXT:
-        return json_of_document(given)
-    if entity is None:
-        return caster(input_type(type_), type_)(given)
+        return json_of_document
+    return caster(input_type(type_), type_) if entity is None else partial(_stored_object, type_, entity)
+
+
+def _stored_object(type_: Type, entity: Entity, given: Any) -> Any:
     one = type_of_record(entity)
     if isinstance(given, list):
         items = [stored_value(one, entity, item) for item in given]

@@ -243,6 +243,7 @@ class Entity(Struct, eq=False):
     fields: dict[str | int, str] = field(default_factory=dict)
     grants: Grants | None = None
     searches: dict[str, dict[str, Searchable]] = field(default_factory=dict)
+    written: Any = None  # its WrittenColumns, from the first mutation on (fields/columns.py)
 
     @property
     def tags(self) -> Tags:
