@@ -136,6 +136,7 @@ nav:
           - internals/tables.md
           - internals/routines.md
           - internals/document-frontend.md
+          - internals/graphql-frontend.md
           - internals/kernels.md
           - internals/workers.md
           - internals/consensus.md

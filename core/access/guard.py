@@ -36,7 +36,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import branches, conjunction
 from phantomdb.core.plans.facts import DYNAMIC, MODIFIES, SUBQUERY, facts, traits_of
 from phantomdb.core.plans.locks import carrying, with_keys
-from phantomdb.core.plans.rewrite import apart_from_changes, references, renumbered, transform, walk
+from phantomdb.core.plans.rewrite import apart_from_changes, parts_among, references, renumbered, transform, walk
 from phantomdb.core.query.fast.brevity import is_brief, is_brief_setting
 from phantomdb.core.query.planning.barriers import barrier
 from phantomdb.core.roles import AnyRole, Role
@@ -49,6 +49,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _common_tables = count(1 << 32)  # numbers above those that a binder assigns
+_CALLS_AND_LOCKS = frozenset[type[object]]({plan.Call, plan.TableFunction, plan.AggregateCall, plan.Lock})
 
 
 class Guarded(Struct, Generic[T], frozen=True, dict=True):
@@ -111,7 +112,7 @@ class Guard:
         """Checks the rights for a statement, and adds the policies. The result has the same statement object if there
         was nothing to add."""
         self._resolved = statement.resolved
-        for part in walk(statement):
+        for part in parts_among(statement, _CALLS_AND_LOCKS):
             function = self.catalog.get(plan.called_routine(part) or 0)
             if takes_grant(function):
                 self.rights.require("execute", function)

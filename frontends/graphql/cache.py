@@ -121,14 +121,8 @@ class GraphqlCache(Inherited):
         with self._mutex:
             fields = self._fields.version(catalog)
             if rows is not None and rows.transaction.core.write_count:
-                fields = (
-                    fields,
-                    tuple(
-                        self._fields.of(table, rows.unguarded).version
-                        for table in catalog.objects.values()
-                        if isinstance(table, Table) and table.is_flexible
-                    ),
-                )
+                written = [self._fields.of(one, rows.unguarded).version for one in self._fields.collections(catalog)]
+                fields = fields, tuple(written)
             key = audience, fields
             cached = self._schemas.get(key)
             if cached is None:

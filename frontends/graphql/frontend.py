@@ -10,7 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, Self, TypeVar
+from itertools import starmap
+from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
 import msgspec
 from graphql import GraphQLError, GraphQLFormattedError
@@ -52,7 +53,7 @@ from phantomdb.frontends.graphql.fields.resolvers import RUN, CompiledResolver
 from phantomdb.frontends.graphql.lifting import with_locations
 from phantomdb.frontends.graphql.limits import LIMITS, Limits, narrowed, stricter
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
-from phantomdb.frontends.graphql.planning.compiler import CompiledField, Run
+from phantomdb.frontends.graphql.planning.compiler import Run
 from phantomdb.frontends.graphql.schema.additions import derives
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
@@ -273,16 +274,16 @@ class GraphqlSession:
     ) -> GraphqlResult | None:
         """Answers a brief query (brief.py) outside a transaction, without parsing, compiling or waiting. It must have
         run before. None: nothing has happened, and the request is for begin()."""
-        fields = self.session.engine.fields
-        if (cached := self._cache.latest(self.session, self.limits)) is None:
+        fields, limits = self.session.engine.fields, self.limits
+        if (cached := self._cache.latest(self.session, limits)) is None:
             return None
         try:
-            document = self._cache.text_of(text, extensions, self.limits, self.stored, may_parse=False)
+            document = self._cache.text_of(text, extensions, limits, self.stored, may_parse=False)
             if (known := _known_query(cached, document, variables or {}, operation_name)) is None:
                 return None
             operation, request = known
             collections, counter = request.compiled.collections, operation.counter
-            if collections is None or counter is None or not all(fields.are_current(*one) for one in collections):
+            if collections is None or counter is None or not all(starmap(fields.are_current, collections)):
                 return None
             began_s = counter.start_clock()
             if isinstance(values := limited(self._read_directly, cached, request), str):
@@ -293,7 +294,7 @@ class GraphqlSession:
         if errors:
             return None
         counter.note(self.session, began_s, 0)
-        return GraphqlResult(b'{"data":' + data + b"}")
+        return GraphqlResult(b'{"data":%b}' % data)
 
     def hash_slot_of(
         self,
@@ -445,8 +446,8 @@ class GraphqlSession:
     def _values(self, cached: CachedSchema, operation: Operation, request: Request, use: Callable[[list[Any]], T]) -> T:
         """Runs the fields and passes their values, or errors, to `use` before the transaction ends; returns its result.
         Raises _MutationFailed or StalePlan."""
-        session, fields = self.session, request.compiled.fields
-        if not operation.is_mutation:
+        session, writes = self.session, operation.is_mutation
+        if not writes:
             counter = self._counter_of(operation)
             began_s = 0.0 if counter is None else counter.start_clock()
             if not isinstance(fetched := self._read_directly(cached, request), str):
@@ -457,42 +458,11 @@ class GraphqlSession:
         if self._text is not None and self._statement is None:  # only now: the fast path is not shown
             self._statement = session.backend.begin(session, "graphql", self._text)
             session.backend.require_alive()
-
-        routine, writes = request.compiled.routine, operation.is_mutation
-        # The response is stored with the commit, so that a client which has lost its server gets it all the same.
-        commits = session.transaction_state.rows is None and (writes or routine is not None)
-
-        def work(rows: RowTransaction) -> T:
-            if session.permanent_catalog(rows).version != cached.schema.catalog.version:
-                raise StalePlan
-            for field in fields:
-                if isinstance(field, CompiledField):  # the others lock what they run
-                    rows.use_tables(field.tables)
-            run = Run(session, rows, request.parameters, request.variables)
-            result = run_fields(run) if routine is None else _as_routine(run, run_fields, writes=writes)
-            if commits and isinstance(result, GraphqlResult):
-                session.known_answer = result.json
-            return result
-
-        def run_fields(run: Run) -> T:
-            values = []
-            for field in fields:
-                try:
-                    if routine is None or isinstance(field, CompiledResolver):
-                        values.append(field.run(run))
-                    else:
-                        values.append(_as_statement(run, field.run, writes=writes))
-                except (RetryableConflict, StalePlan, FieldMismatch, MemoryError, MemoryBudgetExceeded):
-                    raise
-                except Exception as error:  # noqa: BLE001 - a field may be a user's function
-                    if operation.is_mutation:
-                        entities = cached.schema.entities.values()
-                        raise _MutationFailed([field_error(error, field.nodes, (field.name,), entities)]) from None
-                    values.append(error)
-            return use(values)
-
-        if not fields:
+        if not request.compiled.fields:
             return use([])
+        routine = request.compiled.routine
+        commits = session.transaction_state.rows is None and (writes or routine is not None)
+        work = _Execution(session, cached.schema, request, use, writes, commits).work
         whole = partial(session.run_statement, work, writes=writes, uses_rows=routine is None or not writes)
         settings, most = session.settings, cached.schema.limits.timeout_s
         before = settings.statement_timeout_s
@@ -526,18 +496,58 @@ class GraphqlSession:
         return read_directly(session, compiled.fields, request.parameters, cached.schema.catalog)
 
 
-def _as_routine(run: Run, run_fields: Callable[[Run], T], *, writes: bool) -> T:
-    """Runs an operation with fields in Python as SQL runs a DO block: it is one statement with others inside. Those of
-    a query share its snapshot. If it fails or starts again, its side effects are dropped with its writes."""
-    calls = run.session.transaction_state.after_commit
-    count, token = len(calls), RUN.set(run)
-    try:
-        return run.session.nested(run.rows.unguarded, partial(run_fields, run), is_enclosed=not writes)
-    except BaseException:
-        del calls[count:]
-        raise
-    finally:
-        RUN.reset(token)
+class _Execution(msgspec.Struct, Generic[T]):
+    """The work of a request as a statement of its session. `use` gets the values of the fields, or their errors.
+    `commits`: the request has a transaction of its own."""
+
+    session: Session
+    schema: Schema
+    request: Request
+    use: Callable[[list[Any]], T]
+    writes: bool
+    commits: bool
+
+    def work(self, rows: RowTransaction) -> T:
+        """An operation with fields in Python runs as SQL runs a DO block: it is one statement with others inside. Those
+        of a query share its snapshot. If it fails or starts again, its side effects are dropped with its writes."""
+        session, request = self.session, self.request
+        if session.permanent_catalog(rows).version != self.schema.catalog.version:
+            raise StalePlan
+        for tables in request.compiled.tables:
+            rows.use_tables(tables)
+        run = Run(session, rows, request.parameters, request.variables)
+        if request.compiled.routine is None:
+            result = self._run_fields(run)
+        else:
+            calls = session.transaction_state.after_commit
+            count, token = len(calls), RUN.set(run)
+            try:
+                result = session.nested(rows.unguarded, self._run_fields, not self.writes, True, (run,))
+            except BaseException:
+                del calls[count:]
+                raise
+            finally:
+                RUN.reset(token)
+        if self.commits and isinstance(result, GraphqlResult):
+            session.known_answer = result.json  # stored with the commit, for a client that loses its server
+        return result
+
+    def _run_fields(self, run: Run) -> T:
+        compiled, values = self.request.compiled, []
+        for field in compiled.fields:
+            try:
+                if compiled.routine is None or type(field) is CompiledResolver:
+                    values.append(field.run(run))
+                else:
+                    values.append(_as_statement(run, field.run, writes=self.writes))
+            except (RetryableConflict, StalePlan, FieldMismatch, MemoryError, MemoryBudgetExceeded):
+                raise
+            except Exception as error:  # noqa: BLE001 - a field may be a user's function
+                if self.writes:
+                    entities = self.schema.entities.values()
+                    raise _MutationFailed([field_error(error, field.nodes, (field.name,), entities)]) from None
+                values.append(error)
+        return self.use(values)
 
 
 def _as_statement(run: Run, run_field: Callable[[Run], T], *, writes: bool) -> T:
@@ -677,7 +687,7 @@ def _response_of(compiled: CompiledOperation, values: list[Any]) -> GraphqlResul
             break
     data, errors = json_writer.write(shape, tuple(values))
     if not errors:
-        return GraphqlResult(b'{"data":' + data + b"}")
+        return GraphqlResult(b'{"data":%b}' % data)
     nodes = {field.name: field.nodes for field in compiled.fields}
     return _response(data, [field_error(error, nodes.get(str(path[0]), ()), path) for path, error in errors])
 

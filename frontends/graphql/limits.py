@@ -9,9 +9,9 @@ really takes is limited by the server's budgets of memory and time."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping
 from functools import lru_cache
+from typing import Self
 
 import msgspec
 from graphql import FieldNode, GraphQLError
@@ -52,6 +52,7 @@ class Limits(PublicStruct, frozen=True):
     persisted_only: bool = False  # whether only documents run that persist() has stored
 
 
+@lru_cache(maxsize=64)
 def stricter(first: Limits, second: Limits) -> Limits:
     """The limits that allow only what both allow."""
     both = asdict(first)
@@ -77,22 +78,24 @@ class Meter:
 
     def __init__(self, limits: Limits) -> None:
         self.limits = limits
-        self._depth = self.field_count = self._cost = 0
+        self.field_count = self._cost = 0
         self._rows = 1  # for how many rows the current fields may be written
+        self._outer_rows: list[int] = []  # the same for each field around them
 
-    @contextmanager
-    def field(self, arguments: Mapping[str, object]) -> Iterator[None]:
+    def field(self, arguments: Mapping[str, object]) -> Self:
         """Wraps the compilation of a field and its subfields. GraphQLError with a code: a limit is exceeded."""
-        limits, rows = self.limits, self._rows
-        self._depth += 1
+        self._outer_rows.append(self._rows)
         self.field_count += 1
-        _require(self._depth, limits.depth, TOO_DEEP, "levels deep")
-        _require(self.field_count, limits.fields, TOO_MANY_FIELDS, "fields")
-        self.add_cost(rows)
-        try:
-            yield
-        finally:
-            self._depth, self._rows = self._depth - 1, rows
+        _require(len(self._outer_rows), self.limits.depth, TOO_DEEP, "levels deep")
+        _require(self.field_count, self.limits.fields, TOO_MANY_FIELDS, "fields")
+        self.add_cost(self._rows)
+        return self
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, *_: object) -> None:
+        self._rows = self._outer_rows.pop()
 
     def add_alias(self, node: FieldNode) -> None:
         """For a field that its type has only once, such as `edges`: it counts if an alias may repeat it."""

@@ -64,12 +64,14 @@ class CompiledOperation:
     field. `is_simple`: it only reads tables, has few fields, and calls no function of Python. `routine`: as in
     Compiler."""
 
-    __slots__ = ("collections", "fields", "is_simple", "members", "routes", "routine", "shape")
+    __slots__ = ("collections", "fields", "is_simple", "members", "routes", "routine", "shape", "tables")
 
     def __init__(
         self, fields: list[Any], members: list[tuple[str, int, int, JsonShape, bool]], is_simple: bool = False
     ) -> None:
         self.fields, self.members, self.shape, self.is_simple = fields, members, ObjectShape(members), is_simple
+        # of each field that reads; the others lock what they run
+        self.tables = [field.tables for field in fields if isinstance(field, CompiledField)]
         self.routine: Callable[..., object] | None = None
         self.collections: list[tuple[Table, KnownFields]] | None = None  # that it reads, as its last run saw them
         self.routes: dict[str, tuple[Route | None, float]] = {}  # of its calls, by field, and until when (routes.py)
@@ -236,4 +238,5 @@ def select_operation(operations: Mapping[str, Operation], name: str | None) -> O
             ],
             OPERATION_NOT_FOUND,
         )
-    return next(iter(operations.values()))
+    [operation] = operations.values()
+    return operation

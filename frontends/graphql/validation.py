@@ -45,6 +45,8 @@ from phantomdb.frontends.graphql.schema.floats import FiniteFloatsRule
 from phantomdb.frontends.graphql.traversal import Traversal
 
 ALL_RULES = (*map(lenient, RULES), FiniteFloatsRule)
+# No schema has @defer or @stream, so the rules about them can only add to the error about an unknown directive.
+_DECIDING_RULES = tuple([rule for rule in ALL_RULES if "StreamDirective" not in rule.__name__])
 
 
 class Uses(Struct):
@@ -130,7 +132,7 @@ class _Context(ValidationContext):
 
 _FINDING = Traversal([Findings])
 _VALIDATING = Traversal(
-    [NestingVisitor, VariableUsageVisitor, Findings, *ALL_RULES],
+    [NestingVisitor, VariableUsageVisitor, Findings, *_DECIDING_RULES],
     late=(NoUndefinedVariablesRule, NoUnusedVariablesRule, VariablesInAllowedPositionRule),
 )
 
@@ -167,7 +169,7 @@ def _if_valid(schema: SchemaBase, document: DocumentNode) -> Findings | None:
     context, collector = _Context(schema.graphql, document, info, stop), VariableUsageVisitor(info)
     findings = context.findings = Findings(info, collector.usages)
     nesting = NestingVisitor(fragments) if (fragments := fragments_of(document.definitions)) else None
-    visitors = [nesting, collector, findings, *[rule(context) for rule in ALL_RULES]]
+    visitors = [nesting, collector, findings, *[rule(context) for rule in _DECIDING_RULES]]
     with suppress(GraphQLError, RecursionError):
         findings.node_count = _VALIDATING.run(document, info, visitors)
         return None if errors else findings

@@ -7,10 +7,10 @@ from typing import Any
 
 from graphql import GraphQLError
 
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
 from phantomdb.core.errors.statements import InsufficientPrivilege, QueryError
 from phantomdb.core.tables.rows import DEFAULT
-from phantomdb.core.values.casts import unchanged
 from phantomdb.frontends.graphql.planning.compiler import Arguments
 from phantomdb.frontends.graphql.planning.records import storing
 from phantomdb.frontends.graphql.schema.comments import READ

@@ -20,8 +20,7 @@ if TYPE_CHECKING:
 
 class Argument(Struct, frozen=True):
     """`shown`: the default that the schema has, or None. `fills_default`: the default in Python's signature is a
-    `Field()`, which the function must not get. `plain`: the annotation, if it is a class whose instances pydantic
-    returns as they are."""
+    `Field()`, which the function must not get. `plain`: as plain_class() gives it."""
 
     member: Member
     validator: Validator

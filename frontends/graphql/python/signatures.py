@@ -47,7 +47,7 @@ def resolver(owner: str, function: Function, roles: frozenset[str] | None, table
         member = annotations.member(item.name, field, where, is_input=True)
         validator, key = Validator(field, where), add_member(members, field.alias or item.name, member, name)
         fills_default = item.default is item.empty or isinstance(item.default, FieldInfo)
-        plain = next((class_ for class_ in (int, str, bool, float) if validator.annotation is class_), None)
+        plain = types.plain_class(validator)
         arguments[key] = Argument(member, validator, _shown_default(member.type, validator), fills_default, plain)
     result = annotations.result(hints.get("return"), f"{name}: return", may_be_unfinished=is_lazy(function))
     return Resolver(owner, table, function, tuple(columns), arguments, result, context, roles)

@@ -87,6 +87,11 @@ def parts_of(types: Iterable[PythonType]) -> Iterator[PythonType]:
         found += [one for one in type_.inner() if one not in found]
 
 
+def plain_class(validator: Validator) -> type | None:
+    """The annotation, if it is a class whose instances pydantic returns as they are."""
+    return next((class_ for class_ in (int, str, bool, float) if validator.annotation is class_), None)
+
+
 def mismatch(value: object, expected: str) -> GraphQLError:
     return GraphQLError(
         f"the function has returned a {type(value).__name__} where {expected} is expected",
@@ -246,7 +251,8 @@ class Checked(NamedTuple):
 
     def output(self, compiler: Compiler, nodes: Sequence[FieldNode]) -> Output:
         (prepare, shape), valid = self.type.output(compiler, nodes), self.valid()
-        return Output(lambda value, run: prepare(valid(value), run), shape)
+        plain = None if self.validator is None else plain_class(self.validator)
+        return Output(lambda value, run: prepare(value if type(value) is plain else valid(value), run), shape)
 
 
 class Named(PythonType):

@@ -54,24 +54,21 @@ class FieldTypes:
         self._entries: dict[int, _Entry] = {}
         self._term = self._store.term  # of the entries: another leader may have kept other types
         self._version: tuple[Catalog, int, Hashable] | None = None  # (catalog, timestamp, version)
+        self._collections: tuple[Catalog, list[Table]] | None = None  # of the last catalog
 
     def version(self, catalog: Catalog) -> Hashable:
         """A value that stays equal as long as the schema stays the same."""
         now = self._store.now()
         if self._version is None or self._version[0] is not catalog or self._version[1] != now:
-            self._version = (
-                catalog,
-                now,
-                (
-                    catalog.version,
-                    *(
-                        self.of(table).version
-                        for table in catalog.objects.values()
-                        if isinstance(table, Table) and table.is_flexible
-                    ),
-                ),
-            )
+            versions = [self.of(table).version for table in self.collections(catalog)]
+            self._version = catalog, now, (catalog.version, *versions)
         return self._version[2]
+
+    def collections(self, catalog: Catalog) -> list[Table]:
+        if self._collections is None or self._collections[0] is not catalog:
+            tables = [table for table in catalog.objects.values() if isinstance(table, Table) and table.is_flexible]
+            self._collections = catalog, tables
+        return self._collections[1]
 
     def of(self, table: Table, rows: RowTransaction | None = None) -> KnownFields:
         """The fields of a table, including those that the transaction of `rows` has written."""

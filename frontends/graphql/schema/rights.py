@@ -53,7 +53,7 @@ def _granted(rights: Rights, entity: Entity) -> Entity | None:
     assert isinstance(relation, Table | View)
     if not rights.may_use(relation):
         return None
-    own = replace(entity, relations={})
+    own = replace(entity, relations={}, written=None)
     if not isinstance(rights.role, str):  # a reader's mutations are refused when they run
         return own
 

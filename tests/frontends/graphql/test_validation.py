@@ -25,7 +25,7 @@ TEXTS = [
     subscription C($id: Int!) { flightById(id: $id) { ...F } }
     query D { __type(name: "Flight") { fields { name } } }""",
 ]
-OTHERS = ["1e400", "null", "@skip(if: $n)", "@other", "...G", "...F", "type T { a: Int }", "x: number", "{ id }", "[]"]
+OTHERS = ["1e400", "null", "@skip(if: $n)", "@defer", "...G", "...F", "type T { a: Int }", "x: number", "{ id }", "[]"]
 
 
 @pytest.fixture(scope="module")
