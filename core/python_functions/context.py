@@ -122,6 +122,8 @@ def run_until_committed(session: Session, work: Callable[[], T], turn: Callable[
 
     Quick code in a pipeline first tries again without that, since its locks would stall all that follow it."""
     began_s = time.monotonic()
+    if session.pipeline is not None:
+        session.pipeline.note_routine(turn)
 
     def begin() -> None:
         session.begin(is_optimistic=True)

@@ -270,7 +270,7 @@ class Service:
 
         `at_once` may be tried first, in the event loop and without a turn. It must be brief and have no effect, and
         returns None to leave the request to `work`. With a `kind`, the work is one transaction whose result is not
-        None, and runs in turn with others unless work of that kind has been slow."""
+        None, and runs in turn with others; work of one kind takes about equally long."""
         caller = self.caller(request)
         lease = self.leases.named(request, caller)
         return self.run_for(caller, work, partial(left, request), lease, limit_s, at_once=at_once, kind=kind)
@@ -336,7 +336,7 @@ class Service:
         loop, executor = asyncio.get_running_loop(), getattr(self._of_loop, "executor", None)
         if executor is None or executor.loop is not loop:
             executor = self._of_loop.executor = SerialExecutor(loop, self._slice_threads, self._slow)
-        if len(executor.queue) >= self._queued_max:
+        if executor.is_full(self._queued_max, execution.caller.is_reader):
             raise Overloaded
         execution.cancellation.deadline = time.monotonic() + limit_s
         is_confirmed = host is None or host.is_current(execution.term)

@@ -6,6 +6,7 @@ Whoever sets `Session.pipeline` must settle() it before anybody learns the resul
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.transactions.speculation import Speculation, settle
@@ -19,7 +20,7 @@ _CATALOG_VERSION = bytes([CATALOG_PREFIX]) + VERSION_KEY
 
 
 class Pipeline(Speculation):
-    """For one request of one transaction, with its attempts. A server overrides the last two methods."""
+    """For one request of one transaction, with its attempts. A server overrides the last three methods."""
 
     __slots__ = ()
 
@@ -50,6 +51,9 @@ class Pipeline(Speculation):
             self.before_wait()
             if (error := settle([self])[0]) is not None:
                 raise error
+
+    def note_routine(self, function: Callable[..., object]) -> None:
+        """Called before the transaction of a program's function."""
 
     def before_wait(self) -> None:
         """Called before the thread waits for the disk."""

@@ -1,7 +1,7 @@
 """Runs GraphQL requests, whichever protocol they come by.
 
     a brief query       answered in the event loop, if it has run before         -> one result
-    query, mutation     a turn, and a session of its own                         -> one result
+    query, mutation     in turn with the other short ones (requests/serial.py)   -> one result
     subscription        a session that stays; reruns.py runs it again            -> results, as long as it lasts
 
 A subscriber that does not read costs nothing meanwhile: its next result is computed once it has taken the last one, and

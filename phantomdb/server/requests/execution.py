@@ -182,7 +182,7 @@ class SerialRun(Pipeline, Generic[T]):
     up to date; otherwise it leads a cluster, and the majority for a commit of the same group shows it."""
 
     has_run = is_delivered = needs_settling = False
-    on_step_aside: Slice | None = None
+    slice: Slice | None = None
     outcome: asyncio.Future[T | None] | None = None  # for a task that has been woken before the delivery
     _result: T | None = None
     _error: BaseException | None = None
@@ -192,6 +192,7 @@ class SerialRun(Pipeline, Generic[T]):
     def __init__(self, execution: Execution, work: SessionFunction[T], kind: Hashable, is_confirmed: bool) -> None:
         Pipeline.__init__(self, execution.service.database.store.engine)
         self._execution, self._work, self.kind, self._is_confirmed = execution, work, kind, is_confirmed
+        self.is_reader = execution.caller.is_reader
         self.woken: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         if execution.ticket is not None:
             execution.ticket.hold()
@@ -206,7 +207,7 @@ class SerialRun(Pipeline, Generic[T]):
     # ---------------------------------------------------------------- for the executor
 
     def may_start(self) -> bool:
-        return self._execution.service.limits.turns.has_room(self._execution.caller.is_reader)
+        return self._execution.service.limits.turns.has_room(self.is_reader)
 
     def perform(self) -> None:
         thread.on_wait, began_s = self._note_wait, time.monotonic()
@@ -239,7 +240,7 @@ class SerialRun(Pipeline, Generic[T]):
                 job._result, job._error = None, error
 
     def deliver(self) -> None:
-        self.is_delivered, self.on_step_aside = True, None
+        self.is_delivered, self.slice = True, None
         if (ticket := self._execution.ticket) is not None:
             ticket.release(self._worked_s)
         del self._execution, self._work  # a timer keeps the job, and the garbage collector would visit all of this
@@ -256,9 +257,15 @@ class SerialRun(Pipeline, Generic[T]):
 
     # ---------------------------------------------------------------- for the session
 
+    def note_routine(self, function: Callable[..., object]) -> None:
+        """The function tells more of the job's time than its text, which may have new values each time."""
+        assert self.slice is not None
+        self.kind = function
+        self.slice.note_kind(function)
+
     def before_wait(self) -> None:
-        assert self.on_step_aside is not None
-        self.on_step_aside.step_aside()
+        assert self.slice is not None
+        self.slice.step_aside()
 
     def wait(self) -> None:
         """Side effects follow, so a deposed leader must not go on."""

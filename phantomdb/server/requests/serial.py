@@ -29,15 +29,16 @@ SLICE_S = 0.002  # after which a slice begins no further job
 STALL_S = 0.004  # for so long the loop waits for a slice
 PATIENCE_S = 0.05  # after which a request begins to watch its time limit and its client
 KINDS_MAX = 1000  # of slow jobs
-MOST_PASSED = 63  # jobs of a kind that are not tried in a slice, after one of them has stalled the loop
+MOST_PASSED = 63  # jobs of a kind that step aside at once, after one of them has stalled the loop
 
 
 class Job(Protocol):
     """A request. `kind` is equal for jobs that are likely to take equally long."""
 
     kind: Hashable
+    is_reader: bool
     needs_settling: bool  # its outcome must wait for the disk or for other nodes
-    on_step_aside: Slice | None
+    slice: Slice | None
 
     def may_start(self) -> bool:
         """Whether the limits of the server have room for it, should it step aside."""
@@ -71,7 +72,7 @@ class SlowKinds:
         self.backoffs.put(kind, [passed, min(2 * passed + 1, MOST_PASSED)])
 
     def passes(self, kind: Hashable) -> bool:
-        """Whether the next job of the kind should have a thread of its own from the start."""
+        """Whether the next job of the kind should step aside without being tried."""
         if (backoff := self.backoffs.get(kind)) is None or not backoff[0]:
             return False
         backoff[0] -= 1
@@ -85,6 +86,10 @@ class SerialExecutor:
         self.loop, self.threads, self.slow = loop, threads, slow
         self.queue: deque[Job] = deque()
         self._is_due = False
+
+    def is_full(self, most: int, is_reader: bool) -> bool:
+        """Whether `most` jobs wait. Those of readers do not count against a writer."""
+        return len(self.queue) >= most and (is_reader or sum(not job.is_reader for job in self.queue) >= most)
 
     def submit(self, job: Job) -> None:
         """The job runs after this round of the loop, together with the others that the round has read."""
@@ -124,15 +129,16 @@ class Slice:
         queue, slow, job = self._executor.queue, self._executor.slow, self._first
         deadline = monotonic() + SLICE_S
         while True:
-            is_tried = job.may_start() and not (slow.backoffs and slow.passes(job.kind))
-            if is_tried:
-                job.on_step_aside = self
+            if has_room := job.may_start():
+                job.slice = self
+                if slow.backoffs:
+                    self.note_kind(job.kind)
                 job.perform()
             with self._mutex:
                 if self._running is None:
                     unsettled = [job]
                     break
-                if is_tried and slow.backoffs:
+                if has_room and slow.backoffs:
                     slow.backoffs.pop(job.kind, None)
                 (self.late if job.needs_settling else self.ready).append(job)
                 if not queue or monotonic() > deadline:
@@ -141,6 +147,11 @@ class Slice:
                     break
                 job = self._running = queue.popleft()
         self._finish(unsettled)
+
+    def note_kind(self, kind: Hashable) -> None:
+        """Lets the running job step aside at once if jobs of this kind have stalled the loop."""
+        if self._executor.slow.passes(kind):
+            self.step_aside()
 
     def step_aside(self, *, has_stalled: bool = False) -> None:
         """Ends the slice, and leaves its thread to the running job. Any thread may call this, and more than once."""

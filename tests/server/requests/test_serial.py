@@ -201,3 +201,27 @@ def test_a_kind_that_stalls_the_loop_again_and_again_is_seldom_tried():
             slow.note_stall("sleepy")
     assert tried < 1000 / serial.MOST_PASSED + 8
     assert not slow.passes("other")
+
+
+def test_a_slow_function_is_known_whatever_the_text_that_calls_it(monkeypatch):
+    app, stalls = App(), []
+    monkeypatch.setattr(serial.SlowKinds, "passes", lambda _self, kind: kind is nap)
+    monkeypatch.setattr(serial.SlowKinds, "note_stall", lambda _self, kind: stalls.append(kind))
+    monkeypatch.setattr(serial, "STALL_S", PATIENCE_S)
+
+    @app.mutation
+    def nap(n: int) -> int:
+        assert client.get("/health").status_code == 200  # the event loop goes on
+        return n
+
+    with phantomdb.open(":memory:", app=app) as db, client_of(db) as client:
+        assert [client.graphql(f"mutation {{ nap(n: {n}) }}") for n in range(3)] == [0, 1, 2]
+    assert not stalls
+
+
+def test_a_full_queue_refuses_at_once_and_readers_leave_room_for_writers():
+    executor = serial.SerialExecutor(None, None, serial.SlowKinds())
+    executor.queue += [SimpleNamespace(is_reader=True)] * 3
+    assert executor.is_full(3, is_reader=True) and not executor.is_full(3, is_reader=False)
+    executor.queue += [SimpleNamespace(is_reader=False)] * 3
+    assert executor.is_full(3, is_reader=False)
