@@ -197,6 +197,10 @@ class SerialRun(Pipeline, Generic[T]):
         if execution.ticket is not None:
             execution.ticket.hold()
 
+    @property
+    def _has_written(self) -> bool:
+        return self._execution.effects is not None and self._execution.effects.are_any
+
     def take_result(self) -> T | None:
         """The result after the delivery; None if the job was declined. Raises the error of the work."""
         result, error, self._result, self._error = self._result, self._error, None, None
@@ -229,13 +233,13 @@ class SerialRun(Pipeline, Generic[T]):
             turn.end()
         errors = settle(jobs)
         refusal: Exception | None = None
-        is_confirmed = False  # after all jobs before this one had read
+        is_confirmed = False  # by a commit or a round that has followed the job
         for job, error in zip(reversed(jobs), reversed(errors), strict=True):
-            effects = job._execution.effects
-            if error is None and job.has_run and not (job._is_confirmed or is_confirmed):
-                if refusal is None and not (effects is not None and effects.are_any):
-                    refusal = job._refusal()
-                error, is_confirmed = refusal, refusal is None
+            if error is None and job._has_written:
+                is_confirmed = True
+            elif error is None and job.has_run and not (job._is_confirmed or is_confirmed):
+                error = refusal = refusal or job._refusal()
+                is_confirmed = refusal is None
             if error is not None:
                 job._result, job._error = None, error
 
@@ -270,8 +274,7 @@ class SerialRun(Pipeline, Generic[T]):
     def wait(self) -> None:
         """Side effects follow, so a deposed leader must not go on."""
         super().wait()
-        effects = self._execution.effects
-        if not (self._is_confirmed or (effects is not None and effects.are_any)):
+        if not (self._is_confirmed or self._has_written):
             self.before_wait()
             if (refusal := self._refusal()) is not None:
                 raise refusal

@@ -31,7 +31,7 @@ KEY, COUNT = {"Idempotency-Key": "one"}, "SELECT count(*) FROM note"
         ("/sql", {"json": {"sql": "ALTER TABLE note ADD more text; INSERT INTO note DEFAULT VALUES"}}, 1),
         ("/collections/note/insert_one", {"json": {"document": {"_id": 1, "text": "a"}}}, 1),
         (
-            "/import?table=note&file=a.csv",
+            "/import?table=note&file=a.csv&mode=append",
             {"content": b"text\n" + b"a\n" * 30_000, "headers": {"Content-Type": "application/octet-stream"}},
             30_000,
         ),

@@ -10,7 +10,9 @@ import pytest
 
 import phantomdb
 from phantomdb import App, Context
+from phantomdb.errors import NotLeader
 from phantomdb.server.requests import serial
+from phantomdb.server.requests.execution import SerialRun
 from tests.support.server.gated import GatedDisk
 from tests.support.server.served import client_of
 from tests.support.waiting import PATIENCE_S, until
@@ -191,6 +193,25 @@ def test_a_function_that_waits_for_a_lock_holds_up_nobody_and_takes_no_thread(sh
         until(lambda: shop.client.service.limits.turns.blocked == 1)
         assert shop.client.graphql(TAKE) == 98
     assert waiting.result() == 7
+
+
+def test_a_deposed_leader_refuses_the_reads_that_no_commit_has_followed_and_no_write_that_it_has_committed(
+    shop, monkeypatch
+):
+    run_slice, make = serial.SerialExecutor._run_slice, SerialRun.__init__
+
+    def when_all_have_come(executor):
+        executor.loop.call_soon(run_slice if len(executor.queue) == 3 else when_all_have_come, executor)
+
+    monkeypatch.setattr(serial, "SLICE_S", PATIENCE_S)
+    monkeypatch.setattr(serial.SerialExecutor, "_run_slice", when_all_have_come)
+    monkeypatch.setattr(SerialRun, "__init__", lambda *arguments: (make(*arguments[:-1], False), made.append(1))[0])
+    monkeypatch.setattr(SerialRun, "_refusal", lambda _: NotLeader())
+    made, answers, look = [], [], 'mutation { run(text: "SELECT n FROM stock") }'
+    for text in (look, TAKE, look):
+        answers.append(shop.pool.submit(shop.client.graphql, text))
+        until(lambda: len(made) == len(answers))
+    assert [answer.result() for answer in answers] == [99, 98, "not_leader"]
 
 
 def test_a_kind_that_stalls_the_loop_again_and_again_is_seldom_tried():

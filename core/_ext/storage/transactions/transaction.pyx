@@ -513,9 +513,9 @@ def finish_commits(Engine engine not None, uint64_t timestamp, uint64_t end_lsn,
     cdef int status = 0
     if engine.durability != DURABILITY_COMMIT:
         return
+    sub_u32(&engine.finishing, count - 1)                   # first: a cut waits until each that is counted waits
     with nogil:
         status = engine.finish_commit(timestamp, end_lsn)
-    sub_u32(&engine.finishing, count - 1)                   # finish_commit() has ended one
     if status < 0:
         raise_status(status)
 
