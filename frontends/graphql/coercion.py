@@ -12,13 +12,16 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, cast
+from typing import cast
 
 from graphql import (
     FieldNode,
+    GraphQLArgument,
     GraphQLBoolean,
     GraphQLField,
+    GraphQLInputField,
     GraphQLInputObjectType,
+    GraphQLInputType,
     GraphQLInt,
     GraphQLList,
     GraphQLNonNull,
@@ -30,6 +33,8 @@ from graphql import (
     ValueNode,
     VariableDefinitionNode,
     VariableNode,
+    assert_input_type,
+    assert_leaf_type,
     get_nullable_type,
     type_from_ast,
 )
@@ -62,6 +67,7 @@ from phantomdb.frontends.graphql.library import (
     leaf_reader,
     without_suggestions,
 )
+from phantomdb.frontends.graphql.planning.compiler import Arguments
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.floats import with_floats
 
@@ -69,7 +75,7 @@ ERRORS_MAX = 10
 NO_VARIABLES = VariableValues({}, {})
 _PLAIN: dict[object, type] = {GraphQLInt: int, GraphQLString: str, GraphQLBoolean: bool}
 
-ArgumentsReader = Callable[[VariableValues], dict[str, Any]]
+ArgumentsReader = Callable[[VariableValues], Arguments]
 
 
 # -------------------------------------------------------------------- variables
@@ -80,11 +86,11 @@ class Variables:
 
     def __init__(self, schema: SchemaBase, definitions: Sequence[VariableDefinitionNode]) -> None:
         self._schema, self._definitions = schema, definitions
-        self.types: dict[str, Any] = {}
+        self.types: dict[str, GraphQLInputType] = {}
         variables = []
         for node in definitions:
             name, default = node.variable.name.value, node.default_value
-            type_ = self.types[name] = type_from_ast(schema.graphql, node.type)
+            type_ = self.types[name] = assert_input_type(type_from_ast(schema.graphql, node.type))
             read = None if default is None else partial(evaluate, _literal(default, type_), _refuse, NO_VARIABLES)
             variables.append((name, _input(schema, type_), read))
         self._reader = VariablesReader(variables)
@@ -113,20 +119,20 @@ class Variables:
 class _Accepted(Struct):
     """Stands for graphql-core's VariableValues."""
 
-    coerced: dict[str, Any]
+    coerced: dict[str, object]
     inputs: Mapping[str, object]
     declared: Variables
     judged: VariableValues | None = None
 
     @property
-    def sources(self) -> Any:
+    def sources(self) -> object:
         """graphql-core asks for them only if a variable is inside a JSON literal."""
         if self.judged is None:
             self.judged = self.declared.judged(self.inputs)
         return self.judged.sources
 
 
-def with_coerced(variables: Any, coerced: dict[str, object]) -> VariableValues:
+def with_coerced(variables: VariableValues | _Accepted, coerced: dict[str, object]) -> VariableValues:
     """The variables with other coerced values, and the same sources."""
     if isinstance(variables, _Accepted):
         return cast("VariableValues", replace(variables, coerced=coerced))
@@ -138,13 +144,13 @@ def own_inputs(inputs: Mapping[str, object]) -> Mapping[str, object]:
     return cast("Mapping[str, object]", own_values(inputs))
 
 
-def _input(schema: SchemaBase, type_: Any) -> InputShape:
+def _input(schema: SchemaBase, type_: GraphQLInputType) -> InputShape:
     nullable, is_required = get_nullable_type(type_), isinstance(type_, GraphQLNonNull)
     if isinstance(nullable, GraphQLList):
         return ListInput(_input(schema, nullable.of_type), is_required)
     if isinstance(nullable, GraphQLInputObjectType):
         return schema.once((ObjectInput, nullable, is_required), partial(_object, schema, nullable, is_required))
-    return LeafInput(partial(_leaf, leaf_reader(nullable)), _PLAIN.get(nullable), is_required)
+    return LeafInput(partial(_leaf, leaf_reader(assert_leaf_type(nullable))), _PLAIN.get(nullable), is_required)
 
 
 def _object(schema: SchemaBase, type_: GraphQLInputObjectType, is_required: bool) -> InputShape:
@@ -177,7 +183,7 @@ def arguments_reader(definition: GraphQLField, node: FieldNode) -> ArgumentsRead
     return partial(evaluate, _members(definition.args, given), partial(get_argument_values, definition, node))
 
 
-def _members(declared: Mapping[str, Any], given: Mapping[str, ValueNode]) -> Literal:
+def _members(declared: Mapping[str, GraphQLArgument | GraphQLInputField], given: Mapping[str, ValueNode]) -> Literal:
     """The arguments of a field, or the members of an input object."""
     members = []
     for name, member in declared.items():
@@ -195,7 +201,7 @@ def _members(declared: Mapping[str, Any], given: Mapping[str, ValueNode]) -> Lit
     return ObjectLiteral(members)
 
 
-def _literal(node: ValueNode, type_: Any) -> Literal:
+def _literal(node: ValueNode, type_: GraphQLInputType) -> Literal:
     if isinstance(node, VariableNode):
         return VariableLiteral(node.name.value)
     nullable = get_nullable_type(type_)
@@ -211,7 +217,7 @@ def _literal(node: ValueNode, type_: Any) -> Literal:
     return ComputedLiteral(partial(_coerced_anew, node, type_))
 
 
-def _coerced_anew(node: ValueNode, type_: Any, variables: VariableValues) -> object:
+def _coerced_anew(node: ValueNode, type_: GraphQLInputType, variables: VariableValues) -> object:
     """A literal of JSON, which may have variables anywhere, or an object with exactly one member."""
     if (value := coerce_input_literal(node, type_, variables)) is Undefined:
         raise Refused

@@ -443,7 +443,9 @@ class GraphqlSession:
         finally:
             executor.profiles = None
 
-    def _values(self, cached: CachedSchema, operation: Operation, request: Request, use: Callable[[list[Any]], T]) -> T:
+    def _values(
+        self, cached: CachedSchema, operation: Operation, request: Request, use: Callable[[list[object]], T]
+    ) -> T:
         """Runs the fields and passes their values, or errors, to `use` before the transaction ends; returns its result.
         Raises _MutationFailed or StalePlan."""
         session, writes = self.session, operation.is_mutation
@@ -503,7 +505,7 @@ class _Execution(msgspec.Struct, Generic[T]):
     session: Session
     schema: Schema
     request: Request
-    use: Callable[[list[Any]], T]
+    use: Callable[[list[object]], T]
     writes: bool
     commits: bool
 
@@ -653,7 +655,7 @@ def _committed_response(compiled: CompiledOperation, lifted: str, values: list[o
     return _with_locations(response, lifted)
 
 
-def _unchanged(values: list[object]) -> list[Any]:
+def _unchanged(values: list[object]) -> list[object]:
     return values
 
 
@@ -678,7 +680,7 @@ def _failing(compiled: CompiledOperation, values: list[object]) -> ObjectShape:
     )
 
 
-def _response_of(compiled: CompiledOperation, values: list[Any]) -> GraphqlResult:
+def _response_of(compiled: CompiledOperation, values: list[object]) -> GraphqlResult:
     """The response for the value, or error, of each field."""
     shape = compiled.shape
     for value in values:

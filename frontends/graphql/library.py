@@ -15,6 +15,7 @@ from graphql import (
     GraphQLArgument,
     GraphQLError,
     GraphQLInputField,
+    GraphQLLeafType,
     GraphQLScalarType,
     ValueNode,
     Visitor,
@@ -43,7 +44,7 @@ if TYPE_CHECKING or version_info >= (3, 3):
     from graphql.utilities.coerce_input_value import coerce_default_value, coerce_input_literal
     from graphql.utilities.value_to_literal import default_scalar_value_to_literal
 
-    def leaf_reader(type_: Any) -> Callable[[object], object]:
+    def leaf_reader(type_: GraphQLLeafType) -> Callable[[object], object]:
         """What coerces a variable of a scalar or an enum."""
         return cast("Callable[[object], object]", type_.coerce_input_value)
 
@@ -147,7 +148,8 @@ class _AnyNesting(Visitor):
 
 
 # validate() limits the depth of fragments by this visitor, except in 3.3.0 and 3.3.1.
-NestingVisitor: Any = getattr(import_module("graphql.validation.validate"), "FragmentNestingVisitor", _AnyNesting)
+_validate = import_module("graphql.validation.validate")
+NestingVisitor: type[_AnyNesting] = getattr(_validate, "FragmentNestingVisitor", _AnyNesting)
 
 __all__ = [
     "RULES",

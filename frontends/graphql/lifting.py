@@ -71,7 +71,7 @@ class LiftedDocument(NamedTuple):
     """The operations of a text, with its constants as variables."""
 
     operations: dict[str, Operation]
-    variables: dict[str, Any]
+    variables: dict[str, object]
 
 
 class DocumentLifter:
@@ -158,7 +158,7 @@ class Template:
             ]
         )
 
-    def variables(self, constants: Sequence[Constant]) -> dict[str, Any] | None:
+    def variables(self, constants: Sequence[Constant]) -> dict[str, object] | None:
         """The constants that become variables, by name. None: a number is too long."""
         by_name: dict[str, object] = {}
         for number, (_, read) in self.free.items():
@@ -178,7 +178,7 @@ class Template:
     def operations(self, constants: Sequence[Constant]) -> dict[str, Operation] | None:
         """The operations with variables; None: parse the text as it is."""
 
-        def value(number: int, node: ValueNode, _: Sequence[Any]) -> ValueNode:
+        def value(number: int, node: ValueNode, _: Sequence[object]) -> ValueNode:
             constant = constants[number]
             if number in self.free:
                 return _variable(number)
@@ -242,7 +242,7 @@ class Template:
         return {number: item for number, item in variables.items() if str(number) in written or str(number) not in kept}
 
     def _with(
-        self, replaced: Callable[[int, Any, Sequence[Any]], ValueNode | None], info: TypeInfo | None = None
+        self, replaced: Callable[[int, Any, Sequence[object]], ValueNode | None], info: TypeInfo | None = None
     ) -> DocumentNode:
         """The document with its constants replaced: (number, node, nodes around it) -> new node, or None to keep it."""
         numbers = self._numbers
@@ -286,7 +286,7 @@ def _number(text: str) -> int | float | Decimal:
 
 
 # How numbers of each scalar are read. BigInt and Decimal keep their digits.
-_NUMBERS: dict[Any, Callable[[str], object] | None] = {
+_NUMBERS: dict[object, Callable[[str], object] | None] = {
     GraphQLInt: int,
     GraphQLFloat: float,
     JSON_SCALAR: _number,

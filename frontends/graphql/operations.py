@@ -81,7 +81,7 @@ class Request(Struct):
     """A compiled operation, the parameters of its plans, and the variables of the request."""
 
     compiled: CompiledOperation
-    parameters: list[Any]
+    parameters: list[object]
     variables: VariableValues
 
 
@@ -140,7 +140,7 @@ class Operation:
         compiled = self._compiled.get(structure_of(variables.coerced, self._uses, parameters, len(self.schema.untyped)))
         return None if compiled is None else Request(compiled, parameters, variables)
 
-    def _use(self, name: str) -> bool | Callable[[Any, list[Any]], Hashable]:
+    def _use(self, name: str) -> bool | Callable[[object, list[object]], Hashable]:
         """How plans depend on a variable, for structure_of()."""
         type_ = self._variables.types[name]
         if name in self._by_value:

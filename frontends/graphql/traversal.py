@@ -7,7 +7,7 @@ rules of validation that takes longer than the rules do. Here a dispatch table i
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from graphql import BREAK, DocumentNode, Node, TypeInfo, Visitor
 from graphql.language import ast
@@ -21,7 +21,7 @@ class _Kind(NamedTuple):
     """What happens at the nodes of one kind. `entering`, `leaving`: the positions of visitors, with their methods."""
 
     children: tuple[str, ...]
-    enter_type: Callable[[TypeInfo, Any], None] | None
+    enter_type: Callable[[TypeInfo, Node], None] | None
     leave_type: Callable[[TypeInfo], None] | None
     entering: tuple[tuple[int, str], ...]
     leaving: tuple[tuple[int, str], ...]
@@ -71,7 +71,7 @@ class _Walk(Struct):
     postponed: list[tuple[Callable[..., object], object, object, object]] = field(default_factory=list)
     count: int = 0
 
-    def visit(self, node: Any, key: object, parent: object) -> None:
+    def visit(self, node: Node, key: object, parent: object) -> None:
         children, enter_type, leave_type, entering, leaving = self.kinds[node.kind]
         self.count += 1
         if enter_type is not None:

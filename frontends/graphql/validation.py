@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import Any
 
 from graphql import (
     ArgumentNode,
@@ -125,7 +124,7 @@ class Findings(Visitor):
 class _Context(ValidationContext):
     findings: Findings
 
-    def get_variable_usages(self, node: Any) -> list[VariableUsage]:
+    def get_variable_usages(self, node: OperationDefinitionNode | FragmentDefinitionNode) -> list[VariableUsage]:
         usages = self.findings.usages.get(id(node))
         return super().get_variable_usages(node) if usages is None else usages
 

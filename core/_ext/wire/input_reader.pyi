@@ -1,7 +1,10 @@
 """Input coercion of GraphQL, following shapes that are built once."""
 
 from collections.abc import Callable, Hashable, Iterable, Mapping
-from typing import Any
+from typing import TypeVar
+
+_T = TypeVar("_T")
+_V = TypeVar("_V")
 
 class Refused(Exception):
     """The input is not of the usual form."""
@@ -27,12 +30,12 @@ class ObjectInput(InputShape):
 
 class VariablesReader:
     def __init__(self, variables: Iterable[tuple[str, InputShape, Callable[[], object] | None]]) -> None: ...
-    def read(self, inputs: Mapping[str, object]) -> dict[str, Any]: ...
+    def read(self, inputs: Mapping[str, object]) -> dict[str, object]: ...
 
 def structure_of(
-    coerced: dict[str, Any],
-    uses: dict[str, bool | Callable[[Any, list[Any]], Hashable]],
-    parameters: list[Any],
+    coerced: dict[str, object],
+    uses: dict[str, bool | Callable[[object, list[object]], Hashable]],
+    parameters: list[object],
     first: Hashable,
 ) -> Hashable: ...
 
@@ -46,7 +49,7 @@ class VariableLiteral(Literal):
     def __init__(self, name: str, default: object = ...) -> None: ...
 
 class ComputedLiteral(Literal):
-    def __init__(self, function: Callable[[Any], object]) -> None: ...
+    def __init__(self, function: Callable[[_V], object]) -> None: ...
 
 class ListLiteral(Literal):
     def __init__(self, items: Iterable[Literal], are_required: bool) -> None: ...
@@ -54,4 +57,4 @@ class ListLiteral(Literal):
 class ObjectLiteral(Literal):
     def __init__(self, members: Iterable[tuple[str, Literal, bool]]) -> None: ...
 
-def evaluate(literal: Literal, otherwise: Callable[[Any], object], variables: object) -> Any: ...
+def evaluate(literal: Literal, otherwise: Callable[[_V], _T], variables: _V) -> _T: ...

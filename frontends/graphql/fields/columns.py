@@ -114,7 +114,7 @@ def name_column(error: QueryError, entity: Entity, item: Attribute) -> None:
         error.table, error.column = table.name, table.column_by_id(item.column).name
 
 
-def _with(document: object, path: tuple[str, ...], value: object) -> dict[str, Any]:
+def _with(document: object, path: tuple[str, ...], value: object) -> dict[str, object]:
     """A copy of a document with another value at a path."""
     members = document if isinstance(document, dict) else {}
     return {**members, path[0]: value if len(path) == 1 else _with(members.get(path[0]), path[1:], value)}

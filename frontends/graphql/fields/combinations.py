@@ -29,7 +29,7 @@ _CHANGES = "set", *COMBINATIONS
 
 def changes_of(arguments: Arguments) -> Arguments:
     """`set` and the given COMBINATIONS of an update, each as an object. Raises GraphQLError if it has none."""
-    changes: dict[str, Any] = {"set": {}}
+    changes: dict[str, object] = {"set": {}}
     is_given = False
     for name in _CHANGES:
         if (change := arguments.get(name)) is not None:

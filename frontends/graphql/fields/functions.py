@@ -126,7 +126,7 @@ class CompiledCall(Struct, frozen=True):
     call: plan.Query
     returned: plan.Query | None
 
-    def run(self, run: Run) -> Any:
+    def run(self, run: Run) -> object:
         executor = run.session.executor
         rows = executor.execute(self.call, run.rows, run.parameters, "").fetchall()
         if self.returned is not None:

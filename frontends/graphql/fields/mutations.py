@@ -189,7 +189,7 @@ class CompiledMutation(Struct, frozen=True):
             bool(entity.updated) and entity.relations.keys().isdisjoint(arguments.get("set") or ())
         )
 
-    def run(self, run: Run) -> Any:
+    def run(self, run: Run) -> object:
         session, arguments = run.session, self.arguments(run.variables)
         if self.statements is not None and self._is_one_statement(arguments):
             return (self.statements.run(run, arguments)[0].row_count,)

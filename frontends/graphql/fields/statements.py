@@ -10,7 +10,6 @@ function that changes rows.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
 
 from graphql import FieldNode
 from msgspec import Struct
@@ -80,7 +79,7 @@ class CompiledViewMutation(Struct, frozen=True):
     returned: plan.Query | None
     is_nullable: bool = False
 
-    def run(self, run: Run) -> Any:
+    def run(self, run: Run) -> object:
         results = self.statements.run(run, self.arguments(run.variables))
         if self.returned is None:
             return (sum(result.row_count for result in results),)

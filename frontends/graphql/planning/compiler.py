@@ -76,7 +76,7 @@ class Run(Struct):
 
     session: Session
     rows: RowTransaction
-    parameters: list[Any]
+    parameters: list[object]
     variables: VariableValues
     written_rows: int = 0  # by all its fields so far, for the limit of that name
 
@@ -93,7 +93,7 @@ class CompiledField(Struct, frozen=True):
     value: Callable[[list[Any]], Any]
     tables: frozenset[int]
 
-    def run(self, run: Run) -> Any:
+    def run(self, run: Run) -> object:
         result = run.session.executor.execute(self.query, run.rows, run.parameters, "")
         return self.value(result.fetchall())
 

@@ -99,14 +99,14 @@ def stored_value(type_: Type, entity: Entity | None, given: Any) -> Any:
     return None if given is None else storing(type_, entity)(given)
 
 
-def storing(type_: Type, entity: Entity | None) -> Callable[[Any], Any]:
+def storing(type_: Type, entity: Entity | None) -> Callable[[object], object]:
     """stored_value() for the values of one type that are not null."""
     if type_ == JSON_TEXT:
         return json_of_document
     return caster(input_type(type_), type_) if entity is None else partial(_stored_object, type_, entity)
 
 
-def _stored_object(type_: Type, entity: Entity, given: Any) -> Any:
+def _stored_object(type_: Type, entity: Entity, given: Any) -> object:
     one = type_of_record(entity)
     if isinstance(given, list):
         items = [stored_value(one, entity, item) for item in given]

@@ -10,12 +10,13 @@ from __future__ import annotations
 
 import base64
 import binascii
-from collections.abc import Iterable
+from collections.abc import Hashable, Iterable
 from typing import Any
 
 from graphql import (
     GraphQLError,
     GraphQLID,
+    GraphQLInputType,
     GraphQLScalarType,
     get_named_type,
     is_enum_type,
@@ -75,13 +76,13 @@ def node_id(text: str) -> PackedValues:
     return unpack(text, "the id of a node")
 
 
-def is_one_slot(type_: Any) -> bool:
+def is_one_slot(type_: GraphQLInputType) -> bool:
     """Whether with_slots() makes one Slot of any value of this type except null."""
     named = get_named_type(type_)
     return isinstance(named, Labels) or named in _PLAIN_SCALARS
 
 
-def with_slots(value: Any, type_: Any, parameters: list[Any]) -> tuple[Any, Any]:
+def with_slots(value: Any, type_: Any, parameters: list[object]) -> tuple[Any, Hashable]:
     """Returns an input of `type_` with a Slot in place of each parameter, and its structure, by which plans are
     cached."""
     if value is None:
