@@ -12,7 +12,7 @@ import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial, wraps
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar
 
 from bson import ObjectId
 from pymongo.errors import InvalidOperation
@@ -100,7 +100,7 @@ def _statement(method: Callable[Concatenate[Collection, P], T]) -> Callable[Conc
     def run(self: Collection, /, *arguments: P.args, **named: P.kwargs) -> T:
         if arguments and type(first := arguments[0]) is dict and type(first.get(ID)) in (int, str, ObjectId):
             return method(self, *arguments, **named)  # one document: the fast path stays as fast
-        core = self._runner.session(cast("Transaction | None", named.get("session")))
+        core = self._runner.session(named.get("session"))  # type: ignore[arg-type]
         return core.backend.run(
             core, "documents", f"{self.name}.{method.__name__}", partial(method, self, *arguments, **named)
         )
@@ -203,7 +203,10 @@ class Collection:
                 return document  # type: ignore[no-any-return]
             if (several := fast.find_by_index(session, wanted, 1)) is not STALE:
                 return several[0] if several else None
-        with self.find(wanted, *arguments, **named).limit(-1) as cursor:
+        cursor = self.find(wanted, *arguments, **named)
+        if (arguments or named) and (few := cursor._few(1)) is not None:
+            return few[0] if few else None
+        with cursor.limit(-1):
             core = self._runner.session(named.get("session"))
             found: list[Document] = core.backend.run(core, "documents", f"{self.name}.find", list, cursor)
             return found[0] if found else None
@@ -316,8 +319,7 @@ class Collection:
 
     def _aggregated(self, session: Transaction | None, aggregation: Aggregation, hint: Hint) -> Iterator[Document]:
         with self._runner.read_tables(session) as rows:
-            for document in aggregation.run(rows, hint):
-                yield unscored(document)
+            yield from map(unscored, aggregation.run(rows, hint))
 
     def _replace_collection(self, name: str, documents: Sequence[Document]) -> None:
         """Replaces all documents of a collection; others see it happen at once. Indexes and validator stay."""

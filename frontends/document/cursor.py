@@ -30,6 +30,7 @@ from phantomdb.frontends.document.hints import CURSOR
 from phantomdb.frontends.document.indexes.access import NATURAL
 from phantomdb.frontends.document.pipelines import find_as_pipeline
 from phantomdb.frontends.document.planning import plans
+from phantomdb.frontends.document.planning.matches import path_to_few, too_many
 from phantomdb.frontends.document.projections import Projection, compile_projection
 from phantomdb.frontends.document.tailing import AWAIT_S, Batch, Tail
 from phantomdb.frontends.document.values import Document
@@ -238,14 +239,16 @@ class Cursor:
     def _filter(self) -> Filter:
         return compile_filter(self._arguments["filter"], dict(self._arguments["let"] or {}), allows_text=True)
 
-    def _few(self) -> list[Document] | None:
+    def _few(self, limit: int = 0) -> list[Document] | None:
         """Returns the documents by CollectionRunner.find_few(). None if that declines, or if the cursor has more
-        options than a filter."""
-        if self._projection is None and not (
-            self._sort or self._skip or self._limit or self._hint or self._session or (self._collation)
+        options than a filter and a choice of fields."""
+        projection = self._projection
+        if (projection is not None and not projection.only_selects) or (
+            self._sort or self._skip or self._limit or self._hint or self._session or self._collation or self._type
         ):
-            return self.collection._runner.find_few(self._arguments["filter"])
-        return None
+            return None
+        found = self.collection._runner.find_few(self._arguments["filter"], limit)
+        return found if found is None or projection is None else list(map(projection.apply, found))
 
     def _tail(self) -> Tail:
         if self._sort and self._sort != [(NATURAL, 1)]:
@@ -276,8 +279,7 @@ class Cursor:
         )
 
     def _run(self) -> Iterator[Document]:
-        projection, skipped, sort = self._projection, self._skip, self._sort or ()
-        filter_, runner = self._filter, self.collection._runner
+        projection, filter_, runner = self._projection, self._filter, self.collection._runner
         runner.look(self._session)
         runner.missed(runner.session(self._session), "document_filter")
         try:
@@ -297,17 +299,23 @@ class Cursor:
                 projection = _compiled(typed)
             if projection is not None and documents.check is not None:
                 projection.variables[CHECK] = documents.check
-            if (
-                projection is None
-                and (plain := documents.documents(filter_, sort, skipped, self._limit, self._hint)) is not None
-            ):
-                yield from plain
+            if filter_.text is not None or (projection is not None and projection.needs_position):
+                yield from self._found(documents, filter_, projection)
                 return
-            limit = skipped + self._limit if self._limit else 0
-            if (planned := self._by_plan(documents, filter_, limit)) is not None:
-                yield from planned if projection is None else map(projection.apply, planned)
-                return
-            yield from self._found(documents, filter_, projection)
+            page = self._page(documents, filter_)
+            yield from page if projection is None else map(projection.apply, page)
+
+    def _page(self, documents: Documents, filter_: Filter) -> Iterable[Document]:
+        """The documents before their projection. The first ones in an order that no index has come from a plan, unless
+        the filter finds few."""
+        sort, end = self._sort or (), self._skip + self._limit if self._limit else 0
+        access = documents.access_path(filter_, sort, end, self._hint)
+        if sort and end and not access.is_sorted and self._may_plan(documents):
+            few = path_to_few(documents, access, filter_, 0, too_many(documents), in_key_order=True)
+            if few is None and (planned := self._by_plan(documents)) is not None:
+                return planned
+            access = few or access
+        return documents.documents(access, filter_, sort, self._skip, self._limit)
 
     def _found(self, documents: Documents, filter_: Filter, projection: Projection | None) -> Iterator[Document]:
         limit = self._skip + self._limit if self._limit else 0
@@ -322,24 +330,18 @@ class Cursor:
             projection.variables[CHECK] = documents.check
         return self._found(documents, self._filter, projection)
 
-    def _by_plan(self, documents: Documents, filter_: Filter, limit: int) -> Iterable[Document] | None:
-        """The first documents in an order that no index has, by a plan. None: there is no plan, or another path is
-        better."""
-        if (
-            not limit
-            or not self._sort
-            or self._hint
-            or filter_.text is not None
-            or self._max_time_ms
-            or self._arguments["let"]
-            or documents.table.table.cap is not None
-            or (self._projection is not None and self._projection.needs_position)
-            or (not documents.engine.has_vector or documents.access_path(filter_, self._sort, limit).is_sorted)
-        ):
-            return None
+    def _may_plan(self, documents: Documents) -> bool:
+        return (
+            not (self._hint or self._max_time_ms or self._arguments["let"] or documents.hides_rows)
+            and documents.engine.has_vector
+            and plans.is_large(documents.engine, documents.table.table)
+        )
+
+    def _by_plan(self, documents: Documents) -> Iterable[Document] | None:
+        """None: there is no plan."""
         pipeline: list[Document] = [
             {"$match": documents.table.operands.filter(self._arguments["filter"] or {})},
-            {"$sort": dict(documents.table.operands.sort(self._sort))},
+            {"$sort": dict(documents.table.operands.sort(self._sort or ()))},
             {"$skip": self._skip},
             {"$limit": self._limit},
         ]

@@ -1,8 +1,9 @@
 """aggregate(): pipelines over stored collections.
 
-The first stages run as a plan if they reduce many documents to few (plans.py). Otherwise an index serves the leading
-$match stages, as for find(), the scan itself computes a plain $group, and the other stages run over the documents. A
-pipeline reads all collections at one snapshot. $out and $merge write in the transaction that reads.
+The first stages run as a plan if they reduce many documents to few (planning/plans.py); planning/matches.py tells
+whether the leading $match finds many. Otherwise an index serves that $match, as for find(), the scan itself computes a
+plain $group, and the other stages run over the documents. A pipeline reads all collections at one snapshot. $out and
+$merge write in the transaction that reads.
 
 search/sources.py runs a pipeline that begins with a search.
 
@@ -12,6 +13,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -19,6 +21,7 @@ from bson import ObjectId
 
 from phantomdb.core._ext.rows.documents.groups import Grouping
 from phantomdb.core._ext.rows.spilling.spool import spooled
+from phantomdb.core.catalog.objects import PipelineView, Table
 from phantomdb.core.errors.statements import InsufficientPrivilege, StatementTimeout
 from phantomdb.frontends.document.calls.limits import check_of, limited
 from phantomdb.frontends.document.collation import collated, each_collated
@@ -36,10 +39,19 @@ from phantomdb.frontends.document.expressions.base import CHECK
 from phantomdb.frontends.document.expressions.compiler import compile_evaluate
 from phantomdb.frontends.document.filters.columns import ColumnOperands
 from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
-from phantomdb.frontends.document.indexes.access import Sort
+from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.planning import plans
 from phantomdb.frontends.document.planning.few import few_of
+from phantomdb.frontends.document.planning.matches import (
+    DECODED_COST,
+    GROUPED_COST,
+    SLOW_COST,
+    TooManyDocuments,
+    has_ties,
+    path_to_few,
+    too_many,
+)
 from phantomdb.frontends.document.planning.plans import PipelinePlan
 from phantomdb.frontends.document.scores import unscored
 from phantomdb.frontends.document.stages.base import STATISTICS, check_stages, is_search
@@ -48,18 +60,21 @@ from phantomdb.frontends.document.stages.compiler import (
     Context,
     Pipeline,
     compile_pipeline,
+    compile_stages,
     first_of_order,
     leading_filter,
+    run_stages,
 )
 from phantomdb.frontends.document.stages.order import reordered
 from phantomdb.frontends.document.storage.documents import Documents, Match, PlainDocuments, RowDocuments
-from phantomdb.frontends.document.storage.names import create, find, find_view, pipeline_of, table_in
+from phantomdb.frontends.document.storage.names import create, find_source, pipeline_of, table_in
 from phantomdb.frontends.document.storage.opening import documents_of, documents_to_change
 from phantomdb.frontends.document.storage.tables import ID, default_locale, document_table
 from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.frontends.documents import Hint
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
@@ -81,10 +96,10 @@ def find_as_pipeline(filter_: Mapping[str, object] | None, sort: Sort, skip: int
 
 def locale_of_source(session: Session, name: str) -> str:
     """The collation of a pipeline over a collection or view, if the call names none."""
-    catalog = session.catalog
-    if (view := find_view(session, catalog, name)) is not None:
-        return view.collation
-    return "" if (table := find(session, catalog, name)) is None else default_locale(table)
+    source = find_source(session, session.catalog, name)
+    if isinstance(source, PipelineView):
+        return source.collation
+    return "" if source is None else default_locale(source)
 
 
 class PlainGroup:
@@ -95,10 +110,9 @@ class PlainGroup:
     ) -> None:
         self._key_path, self._names, self._paths, self._averages = key_path, names, paths, averages
 
-    def run(self, documents: PlainDocuments, filter_: Filter, hint: Hint) -> Iterator[Document]:
+    def run(self, documents: PlainDocuments, access: AccessPath, filter_: Filter) -> Iterator[Document]:
         """Groups the matching documents during the scan. Raises ValueError if the values, or the number of groups,
         need the general $group stage."""
-        access = documents.access_path(filter_, (), 0, hint)
         if access.parts:
             raise ValueError("there are several access paths")
         grouping = Grouping(self._key_path, self._paths)
@@ -119,7 +133,7 @@ class PlainGroup:
 def plain_group(stage: Mapping[str, object]) -> PlainGroup | None:
     """Returns the fast implementation of a simple $group stage; None for any other stage."""
     group = stage.get("$group")
-    if not isinstance(group, Mapping) or (key_path := _path(group.get(ID))) is None:
+    if group is None or not isinstance(group, (dict, Mapping)) or (key_path := _path(group.get(ID))) is None:
         return None
     names, paths, averages = [], [], []
     for name, accumulator in group.items():
@@ -170,6 +184,8 @@ class Aggregation:
         self.session, self.name, self._locale, self._depth = session, name, locale, depth
         self._max_time_ms, self._check = max_time_ms, check or check_of(session, max_time_ms)
         self._rows: RowTransaction | None = None
+        self._sources: tuple[Catalog | None, dict[str, Table | PipelineView]] = None, {}  # by name, in that catalog
+        self._allowance: int | None = None  # documents that the stages may still add before a plan takes over
         variables = {
             name: value if value is MISSING else stored(value) for name, value in (let or {}).items() if name != CHECK
         }
@@ -185,6 +201,7 @@ class Aggregation:
             self._find,
             self._aggregate,
             operands=self._operands,
+            note_added=self._note_added,
         )
         check_stages(pipeline)
         self._statistics = statistics_stage(pipeline[0][STATISTICS]) if pipeline and STATISTICS in pipeline[0] else None
@@ -202,7 +219,7 @@ class Aggregation:
             return
         filter_, count = leading_filter(pipeline)
         self._filter = compile_filter(filter_, self._context.variables)
-        self._run = compile_pipeline(pipeline[count:], self._context)
+        self._stages = compile_stages(pipeline[count:], self._context)
         self._matches = count
         first = pipeline[count] if len(pipeline) > count else {}
         self._group = None if self._locale else plain_group(first)
@@ -219,16 +236,23 @@ class Aggregation:
             )
             for title, part in first.get("$facet", {}).items()
         }
-        self._run_behind = compile_pipeline(pipeline[count + 1 :], self._context)
         # count() and find() are faster for these: they count without decoding, and an index may give the first ones.
         self._counted: str | None = first.get("$count") if len(pipeline) == count + 1 else None
         self._sort, self._limit = first_of_order(pipeline[count:])
         self._few = None if self._locale else few_of(pipeline[count:])
 
+    def _run(self, documents: Iterable[Document]) -> Iterator[Document]:
+        """Runs the stages after the leading $match."""
+        return run_stages(self._stages, documents)
+
+    def _run_behind(self, documents: Iterable[Document]) -> Iterator[Document]:
+        """_run() for the results of the first of these stages."""
+        return run_stages(self._stages[1:], documents)
+
     def run(self, rows: RowTransaction, hint: Hint = None) -> Iterator[Document]:
         """Runs in the transaction of `rows`, which must stay open until the end."""
         self._rows = rows
-        if (below := self._below_view(rows)) is not None:
+        if (below := self._below_view()) is not None:
             return below.run(rows, hint)
         self._take_column_types()
         if self._locale:
@@ -244,25 +268,24 @@ class Aggregation:
 
     def _types_of(self, name: str, depth: int = 0) -> Types:
         """The types in the documents of a collection or view."""
-        assert self._rows is not None
-        if (view := find_view(self.session, self._rows.catalog, name)) is None:
+        if not isinstance(view := self._source(name), PipelineView):
             return {} if (operands := self._operands(name)) is None else operands.types
         if depth >= VIEW_DEPTH_MAX:
             raise ViewDepthLimitExceeded
         types_of = partial(self._types_of, depth=depth + 1)
         return types_after(pipeline_of(view), types_of(view.source), types_of)
 
-    def _below_view(self, rows: RowTransaction) -> Aggregation | None:
+    def _below_view(self) -> Aggregation | None:
         """What gives the same documents, if this pipeline is over a view."""
         if self._has_source or self._statistics is not None:
             return None
-        return self._through_view(rows, self.name, self._pipeline, self._context.variables)
+        return self._through_view(self.name, self._pipeline, self._context.variables)
 
     def _through_view(
-        self, rows: RowTransaction, name: str, pipeline: Pipeline, variables: Mapping[str, object] | None
+        self, name: str, pipeline: Pipeline, variables: Mapping[str, object] | None
     ) -> Aggregation | None:
         """A pipeline over the view `name`; None: there is no such view."""
-        if (view := find_view(self.session, rows.catalog, name)) is None:
+        if not isinstance(view := self._source(name), PipelineView):
             return None
         if view.collation != self._locale:
             raise OptionNotSupportedOnView(f"Cannot override the default collation of the view {name}")
@@ -282,24 +305,82 @@ class Aggregation:
             )
         if (few := self._read_few(hint)) is not None:
             return self._run(item.document for item in few[0])
-        if (by_plan := self._planned(rows, hint)) is not None:
-            results, planned = by_plan
-            return compile_pipeline(planned.rest, self._context)(results)
-        documents = None if self._has_source else self._documents(self.name)
-        if documents is not None and (counted := self._counted) is not None:
+        if self._has_source or (documents := self._documents(self.name)) is None:
+            return self._run(())
+        if (counted := self._counted) is not None:
             count = documents.count(self._filter, hint)
             return iter([{counted: count}] if count else [])
-        if self._group is not None and isinstance(documents, PlainDocuments):
-            try:
-                return self._run_behind(self._group.run(documents, self._filter, hint))
-            except ValueError:  # values that need the stage itself
-                pass
-        if documents is None:
-            return self._run(())
-        items = itertools.islice(documents.find(self._filter, self._sort, self._limit, hint), self._limit or None)
+        return self._by_best_way(rows, documents, hint)[0]
+
+    def _by_best_way(
+        self, rows: RowTransaction, documents: Documents, hint: Hint, *, runs: bool = True
+    ) -> tuple[Iterator[Document], PipelinePlan | None]:
+        """The results, and the plan that gave them; None: the stages did. Without `runs`, stages run only as far as
+        the choice needs, and never write."""
+        run_stages_by = partial(self._by_stages, documents, hint) if runs else lambda _access: iter(())
+        reach = plans.reach(self._pipeline) if self._may_plan(documents, hint) else ()
+        if not reach:
+            return run_stages_by(None), None
+        is_unwound = any("$unwind" in stage for stage in reach)
+        cost = SLOW_COST if is_unwound else DECODED_COST if self._group is None else GROUPED_COST
+        access, bound = None, too_many(documents, cost)
+        if not (is_few := self._filter.is_id and bound > 1):
+            access = documents.access_path(self._filter, self._sort, self._limit)
+            if access.is_sorted:
+                return run_stages_by(access), None
+            limit = 0 if self._sort else self._limit
+            few = path_to_few(documents, access, self._filter, limit, bound, in_key_order=has_ties(reach))
+            access, is_few = few or access, few is not None
+        if is_few and not (is_unwound and (runs or not writes(self._pipeline))):
+            return run_stages_by(access), None
+        if is_few and (results := self._unless_many(documents, access)) is not None:
+            return results, None
+        if (by_plan := self._planned(rows, documents.table.table)) is None:
+            return run_stages_by(access), None
+        results_of_plan, planned = by_plan
+        return compile_pipeline(planned.rest, self._context)(results_of_plan) if runs else iter(()), planned
+
+    def _may_plan(self, documents: Documents, hint: Hint) -> bool:
+        engine = self.session.engine
+        return (
+            not (self._locale or hint is not None or documents.hides_rows or self._counted is not None)
+            and (self._group is None or engine.has_vector)
+            and plans.is_large(engine, documents.table.table)
+        )
+
+    def _by_stages(self, documents: Documents, hint: Hint, access: AccessPath | None) -> Iterator[Document]:
+        """Runs the stages document by document. `access`: the access path, if it has been chosen."""
+        filter_, sort, limit = self._filter, self._sort, self._limit
+        found: Iterable[Document]
+        if access is None and filter_.is_id:
+            found = [match.document for match in documents.find(filter_, sort, limit, hint)]
+        else:
+            access = access or documents.access_path(filter_, sort, limit, hint)
+            if self._group is not None and isinstance(documents, PlainDocuments):
+                with suppress(ValueError):  # values that need the stage itself
+                    return self._run_behind(self._group.run(documents, access, filter_))
+            found = documents.documents(access, filter_, sort, 0, limit)
         if self._check is not None:
-            return self._run(self._in_time(items, self._check))
-        return self._run(item.document for item in items)
+            found = self._in_time(found, self._check)
+        return self._run_behind(found) if sort else self._run(found)
+
+    def _unless_many(self, documents: Documents, access: AccessPath | None) -> Iterator[Document] | None:
+        """_by_stages() for few documents that $unwind or $lookup may multiply. None: they did before the first result,
+        and nothing has been written."""
+        self._allowance = too_many(documents)
+        try:
+            results = self._by_stages(documents, None, access)
+            return itertools.chain(list(itertools.islice(results, 1)), results)
+        except TooManyDocuments:
+            return None
+        finally:
+            self._allowance = None
+
+    def _note_added(self, count: int) -> None:
+        if self._allowance is not None:
+            self._allowance -= count
+            if self._allowance < 0:
+                raise TooManyDocuments
 
     def _read_few(self, hint: Hint) -> tuple[Iterator[Match], Document] | None:
         """Returns the few documents that the first stages need, and the access path as explain() shows it. None if the
@@ -325,32 +406,14 @@ class Aggregation:
         )
 
     @staticmethod
-    def _in_time(items: Iterable[Match], check: Callable[[], None]) -> Iterator[Document]:
+    def _in_time(documents: Iterable[Document], check: Callable[[], None]) -> Iterator[Document]:
         """Checks the time for each document, since stages may take long with one."""
-        for item in items:
+        for document in documents:
             check()
-            yield item.document
+            yield document
 
-    def _planned(self, rows: RowTransaction, hint: Hint) -> tuple[Iterable[Document], PipelinePlan] | None:
-        """The result of a plan; None: there is a faster path, or no plan."""
-        if (
-            self._has_source
-            or self._locale
-            or hint is not None
-            or self._counted is not None
-            or (self._group is not None and not self.session.engine.has_vector)
-        ):
-            return None
-        table = table_in(self.session, rows, self.name)
-        if (
-            table is None
-            or table.cap is not None
-            or (
-                self._sort
-                and documents_of(self.session, rows, table).access_path(self._filter, self._sort, self._limit).is_sorted
-            )
-        ):
-            return None
+    def _planned(self, rows: RowTransaction, table: Table) -> tuple[Iterable[Document], PipelinePlan] | None:
+        """The result of a plan; None: there is no plan."""
         try:
             with limited(self.session, self._max_time_ms):
                 return plans.run(self.session, rows, table, self._pipeline)
@@ -363,7 +426,7 @@ class Aggregation:
         """Lists the source of the documents and then the stages, as MongoDB does. `$plan` has the stages that run as
         one plan, and `$cursor` tells how find() serves the first ones. A plan is run."""
         self._rows = rows
-        if (below := self._below_view(rows)) is not None:
+        if (below := self._below_view()) is not None:
             return below.explain(rows, hint)
         self._take_column_types()
         if (rights := self.session.identity.limited_rights(rows.catalog)) is not None:
@@ -383,20 +446,36 @@ class Aggregation:
             return {"stages": [{"$facet": parts}, *self._pipeline[self._matches + 1 :]], "ok": 1.0}
         if (few := self._read_few(hint)) is not None:
             return {"stages": [{"$cursor": few[1]}, *self._pipeline[self._matches :]], "ok": 1.0}
-        if (planned := self._planned(rows, hint)) is not None:
-            return {"stages": [{"$plan": list(planned[1].stages)}, *planned[1].rest], "ok": 1.0}
-        documents = None if self._has_source else self._documents(self.name)
-        if documents is None:
+        if self._has_source or (documents := self._documents(self.name)) is None:
             return {"stages": list(self._pipeline), "ok": 1.0}
+        if (planned := self._by_best_way(rows, documents, hint, runs=False)[1]) is not None:
+            return {"stages": [{"$plan": list(planned.stages)}, *planned.rest], "ok": 1.0}
+        documents.examined_count = 0
         with collated(self._locale):
             cursor = documents.explain(self._filter, self._sort, self._limit, hint)
         return {"stages": [{"$cursor": cursor}, *self._pipeline[self._matches :]], "ok": 1.0}
 
     # ---- other collections
 
-    def _documents(self, name: str) -> Documents | None:
+    def _source(self, name: str) -> Table | PipelineView | None:
+        """The table or view of a name, which is resolved once for each catalog. A missing one counts as read."""
         assert self._rows is not None
-        table = table_in(self.session, self._rows, name)
+        catalog = self._rows.catalog
+        if self._sources[0] is not catalog:
+            self._sources = catalog, {}
+        known = self._sources[1]
+        if name not in known:
+            if (source := find_source(self.session, catalog, name)) is None:
+                self._rows.read_catalog_version()
+                return None
+            known[name] = source
+        return known[name]
+
+    def _documents(self, name: str) -> Documents | None:
+        """Raises CommandNotSupportedOnView for a view."""
+        assert self._rows is not None
+        source = self._source(name)
+        table = table_in(self.session, self._rows, name) if isinstance(source, PipelineView) else source
         if table is None:
             return None
         documents = documents_of(self.session, self._rows, table)
@@ -404,19 +483,16 @@ class Aggregation:
         return documents
 
     def _operands(self, name: str) -> ColumnOperands | None:
-        assert self._rows is not None
-        if find_view(self.session, self._rows.catalog, name) is not None:
+        table = self._source(name)
+        if not isinstance(table, Table) or table.is_flexible:
             return None
-        table = table_in(self.session, self._rows, name)
-        return None if table is None or table.is_flexible else document_table(self.session.engine, table).operands
+        return document_table(self.session.engine, table).operands
 
     def _lookup_worth(self, name: str, path: str) -> int:
         assert self._rows is not None
-        if find_view(self.session, self._rows.catalog, name) is not None:
-            return LOOKUPS_WITHOUT_INDEX
-        table = table_in(self.session, self._rows, name)
-        if table is None:
-            return -1
+        table = self._source(name)
+        if not isinstance(table, Table):
+            return -1 if table is None else LOOKUPS_WITHOUT_INDEX
         of = document_table(self.session.engine, table)
         is_indexed = any(
             of.stored_keys(index)[0][0] == path
@@ -439,13 +515,16 @@ class Aggregation:
         try:
             documents = self._documents(name)
         except CommandNotSupportedOnView:
-            view = self._through_view(self._rows, name, find_as_pipeline(filter_, sort, 0, limit), variables)
+            view = self._through_view(name, find_as_pipeline(filter_, sort, 0, limit), variables)
             assert view is not None
             yield from view.run(self._rows)
             return
         if documents is not None:
             matches = documents.find(compile_filter(filter_, variables), sort, limit)
-            yield from (item.document for item in itertools.islice(matches, limit or None))
+            for number, match in enumerate(itertools.islice(matches, limit or None)):
+                if number:
+                    self._note_added(1)
+                yield match.document
 
     def _aggregate(self, name: str, pipeline: Pipeline, variables: Mapping[str, object]) -> Iterator[Document]:
         assert self._rows is not None

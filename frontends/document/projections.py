@@ -140,7 +140,7 @@ def add_fields(value: object, node: Node, document: Document, variables: Variabl
 
 
 def is_switch(value: object) -> bool:
-    return isinstance(value, bool) or values.is_number(value)
+    return isinstance(value, int) or values.is_number(value)
 
 
 class Reader:
@@ -149,7 +149,9 @@ class Reader:
     def __init__(self, names: Iterable[str], is_find: bool, variables: Variables | None = None) -> None:
         self.variables = variables  # where $elemMatch finds the limit of its call
         self.names, self.is_find = tuple(names), is_find
-        self.kept, self.dropped, self.computed = list[str](), list[str](), list[tuple[str, Evaluate]]()
+        self.kept: list[str] = []
+        self.dropped: list[str] = []
+        self.computed: list[tuple[str, Evaluate]] = []
         self.arrays: list[tuple[str, Callable[[object], object]]] = []  # $slice, $elemMatch of find
         self.positional: str | None = None
         self.id: bool | None = None  # None: not given
@@ -256,8 +258,8 @@ def trees(reader: Reader) -> tuple[Node, bool]:
         is_inclusive = reader.has_match or (reader.id is True and not reader.arrays)
     tree = Node()
     if is_inclusive:
-        if reader.id is not False:
-            tree.add("_id", Node(action=KEEP)) if not any(path == "_id" for path, _ in reader.computed) else None
+        if reader.id is not False and "_id" not in dict(reader.computed):
+            tree.add("_id", Node(action=KEEP))
         for path in reader.kept:
             tree.add(path, Node(action=KEEP))
         for path, _ in reader.arrays:
@@ -285,6 +287,11 @@ class Projection(Struct, frozen=True):
     @property
     def needs_position(self) -> bool:
         return self.positional is not None
+
+    @property
+    def only_selects(self) -> bool:
+        """Whether it keeps or drops whole values, and so needs no limit of time."""
+        return not (self.tree.is_computing or self.arrays or self.positional is not None)
 
     def apply(self, document: Document, position: int | None = None) -> Document:
         """Projects a document. `position`, from Filter.position, is that of the element that the positional projection
@@ -331,7 +338,7 @@ def compile_projection(
     """Compiles a projection; a list of names includes these fields. None if the whole document is kept."""
     if not specification:
         return None
-    if not isinstance(specification, Mapping):
+    if not isinstance(specification, (dict, Mapping)):
         if isinstance(specification, str) or not all(isinstance(name, str) for name in specification):
             raise TypeError("projection must be a list of field names or an instance of dict")
         specification = dict.fromkeys(specification, 1)

@@ -35,6 +35,7 @@ from phantomdb.frontends.document.errors import invalid_text
 __all__ = [
     "DECIMAL_CONTEXT",
     "MISSING",
+    "SCALARS",
     "Binary",
     "Code",
     "Decimal128",
@@ -85,6 +86,9 @@ class Missing:
 
 
 MISSING = Missing()
+# The usual classes of values without parts. A look-up here spares them the slow tests for Mapping and the like.
+SCALARS = frozenset({type(None), bool, int, float, str, ObjectId, datetime.datetime})
+_NUMBERS = (int, float, Decimal128, Decimal)
 _UNCHANGED = frozenset({type(None), bool, float, str, bytes})
 
 
@@ -168,7 +172,7 @@ def type_name(value: object) -> str:
 
 
 def is_number(value: object) -> TypeGuard[Number]:
-    return isinstance(value, int | float | Decimal128 | Decimal) and not isinstance(value, bool)
+    return isinstance(value, _NUMBERS) and not isinstance(value, bool)
 
 
 def is_long(value: object) -> bool:

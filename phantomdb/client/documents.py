@@ -298,7 +298,7 @@ class RemoteCursor(Cursor):
             },
         )
 
-    def _few(self) -> None:
+    def _few(self, limit: int = 0) -> None:
         """No shortcut here: the server picks its own."""
 
     def _run(self) -> Iterator[Document]:

@@ -80,12 +80,14 @@ def compile_evaluate(expression: object, names: Iterable[str] = ()) -> Evaluate:
         with enforcing(variables.get(CHECK), True):
             return evaluate(document, variables)
 
-    return limited if isinstance(expression, Mapping | list) else evaluate
+    return limited if type(expression) is not str and isinstance(expression, (dict, list, Mapping)) else evaluate
 
 
 def now() -> datetime.datetime:
-    when = utc_now().replace(tzinfo=None)
-    return when.replace(microsecond=when.microsecond // 1000 * 1000)
+    when = utc_now()  # replace() is slower, and each call of a pipeline pays for this
+    return datetime.datetime(
+        when.year, when.month, when.day, when.hour, when.minute, when.second, when.microsecond // 1000 * 1000
+    )
 
 
 class Compiler:
@@ -106,7 +108,7 @@ class Compiler:
         elif isinstance(expression, SortKeys):
             part, types_, is_strict = self(expression.expression), expression.types, expression.is_strict
             return lambda document, variables: with_keys(part(document, variables), types_, is_strict=is_strict)
-        elif isinstance(expression, Mapping):
+        elif isinstance(expression, (dict, Mapping)):
             return self.object(expression)
         elif isinstance(expression, list | tuple):
             parts = [self(item) for item in expression]

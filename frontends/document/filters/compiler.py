@@ -39,7 +39,7 @@ from phantomdb.frontends.document.expressions.base import CHECK, Variables, is_t
 from phantomdb.frontends.document.filters.conjuncts import Conjunct, FilterTerms, has_operators, is_regex, option_flags
 from phantomdb.frontends.document.filters.text import TextQuery, text_query, uses_text, without_text
 from phantomdb.frontends.document.operands import compile_pattern, truncated, type_mask, whole
-from phantomdb.frontends.document.values import Document, Regex
+from phantomdb.frontends.document.values import SCALARS, Document, Regex
 
 Tree = tuple[Any, ...]
 Path = tuple[str, ...]
@@ -114,10 +114,12 @@ def compile_filter(
     another error if MongoDB refuses it."""
     if filter_ is None:
         filter_ = {}
-    if not isinstance(filter_, Mapping):
+    if not isinstance(filter_, (dict, Mapping)):
         raise TypeError(f"filter must be an instance of dict, not {type(filter_).__name__}")
     if len(filter_) == 1 and collation.current() is None:
         ((name, value),) = filter_.items()
+        if type(value) is dict and len(value) == 1 and "$eq" in value:
+            value = value["$eq"]
         if type(value) in PLAIN and type(name) is str and name[:1] != "$":
             check_text(name)
             return Filter(
@@ -206,7 +208,7 @@ def _among(path: Path, items: Iterable[bytes]) -> Tree:
     for item in items:
         value = values.decode_value(item)
         lists.setdefault(has_microseconds(value), {})[values.order_key(value)] = item
-    tests = [("in", path, tuple(unique[key] for key in sorted(unique))) for unique in lists.values()]
+    tests = [("in", path, tuple([unique[key] for key in sorted(unique)])) for unique in lists.values()]
     return tests[0] if len(tests) == 1 else ("or", *tests)
 
 
@@ -324,6 +326,8 @@ class _Reader:
     # ---- comparison
 
     def compare(self, how: str, path: Path, value: object) -> Tree:
+        if type(value) in SCALARS and self.collator is None:
+            return (how, path, _operand(value))
         if is_regex(value) and how != "eq":
             raise BadValue(f"Can't have RegEx as arg to predicate over field '{'.'.join(path)}' (${how}).")
         if isinstance(value, TypedText) and value.is_shown_as_text:
@@ -371,9 +375,11 @@ class _Reader:
             raise BadValue(f"{name} needs an array")
         plain, others, keys, typed = [], [], set(), []
         for item in value:
-            if has_operators(item):
+            if type(item) in SCALARS and self.collator is None:
+                plain.append(item)
+            elif has_operators(item):
                 raise BadValue(f"cannot nest $ under {name}")
-            if is_regex(item):
+            elif is_regex(item):
                 others.append(self.pattern(path, item))
             elif isinstance(item, TypedText) and item.is_shown_as_text:
                 typed.append(item)

@@ -21,9 +21,10 @@ from msgspec.structs import replace
 from phantomdb.core.values import Interval
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue
-from phantomdb.frontends.document.values import MISSING, Regex
+from phantomdb.frontends.document.values import MISSING, SCALARS, Regex
 
 _OPTIONS = {"i": re.IGNORECASE, "m": re.MULTILINE, "s": re.DOTALL, "x": re.VERBOSE, "u": re.UNICODE}
+_REGEXES = (Regex, re.Pattern)
 _RANGES = {"$lt": "lt", "$lte": "lte", "$gt": "gt", "$gte": "gte"}
 _MIRRORED = {"$eq": "$eq", "$lt": "$gt", "$lte": "$gte", "$gt": "$lt", "$gte": "$lte"}
 _NEGATED = {"$lt": "$gte", "$lte": "$gt", "$gt": "$lte", "$gte": "$lt"}
@@ -53,12 +54,12 @@ class Conjunct(Struct):
 
 
 def is_regex(value: object) -> bool:
-    return isinstance(value, Regex | re.Pattern)
+    return isinstance(value, _REGEXES)
 
 
 def has_operators(value: object) -> bool:
     """Whether it is an object of operators and not a value; a DBRef is a value."""
-    if not isinstance(value, Mapping) or not value:
+    if type(value) in SCALARS or not isinstance(value, (dict, Mapping)) or not value:
         return False
     first = next(iter(value))
     return isinstance(first, str) and first.startswith("$") and first not in ("$ref", "$id", "$db")
@@ -76,6 +77,8 @@ def option_flags(options: str, operator: str = "$options") -> int:
 def _serves(value: object) -> bool:
     """Whether an index can find the value: not a regex, an array (which matches as a whole and by its elements) or
     NaN."""
+    if type(value) in SCALARS:
+        return value == value
     if is_regex(value) or isinstance(value, list | tuple):
         return False
     return not (values.is_number(value) and values.number_of(value) != values.number_of(value))
@@ -139,7 +142,7 @@ class FilterTerms:
             if value is None:
                 if operator in ("$lte", "$gte"):
                     self.conjuncts.append(Conjunct(path, "eq", None))
-            elif _serves(value) and not isinstance(value, Mapping):
+            elif _serves(value) and (type(value) in SCALARS or not isinstance(value, Mapping)):
                 self.conjuncts.append(Conjunct(path, _RANGES[operator], value))
         elif operator == "$in":
             plain, patterns = [item for item in value if not is_regex(item)], list(filter(is_regex, value))

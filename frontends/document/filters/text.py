@@ -61,13 +61,12 @@ def text_query(argument: object) -> TextQuery:
 
 def uses_text(filter_: object) -> bool:
     """Whether a filter, which need not be valid, has $text."""
-    return isinstance(filter_, Mapping) and (
-        "$text" in filter_
-        or any(
-            isinstance(clauses := filter_.get(name), list | tuple) and any(map(uses_text, clauses))
-            for name in ("$and", "$or")
-        )
-    )
+    if not isinstance(filter_, (dict, Mapping)):
+        return False
+    for name in ("$and", "$or"):
+        if isinstance(clauses := filter_.get(name), (list, tuple)) and any(map(uses_text, clauses)):
+            return True
+    return "$text" in filter_
 
 
 def without_text(filter_: Mapping[str, Any]) -> Mapping[str, object] | None:

@@ -197,7 +197,7 @@ def _single(
     choices: list[_Candidate] | None = None
     if hint is None and not table.has_partial_indexes:
         shape = (
-            *((item.path, item.operator, item.denies, _magnitude(item)) for item in filter_.conjuncts),
+            *map(_shape, filter_.conjuncts),
             None,
             *sort,
             limit,
@@ -209,9 +209,9 @@ def _single(
         choices = _choices(table, filter_, sort, limit, hint, statistics)
         if shape is not None:
             table.shapes.put(shape, (statistics, choices))
+    if len(choices) == 1 and not filter_.choices and filter_.tree != TRUE:
+        return _access_path(core, table, choices[0], filter_.conjuncts, sort), 0.0, most  # the cost is not needed
     access_paths = [_access_path(core, table, choice, filter_.conjuncts, sort) for choice in choices]
-    if len(access_paths) == 1 and not filter_.choices and filter_.tree != TRUE:
-        return access_paths[0], 0.0, most  # the cost is not needed
     counts = [
         _read_count(table, choice, access_path, statistics)
         for choice, access_path in zip(choices, access_paths, strict=True)
@@ -224,9 +224,11 @@ def _single(
     return access_paths[costs.index(min(costs))], min(costs), most
 
 
-def _magnitude(conjunct: Conjunct) -> int:
-    """The size class of a list: few values need another access path than many, and an empty list matches nothing."""
-    return len(conjunct.value).bit_length() if conjunct.operator == "in" else 0
+def _shape(conjunct: Conjunct) -> Hashable:
+    """A conjunct without its value. A list keeps its size class: few values need another access path than many, and an
+    empty list matches nothing."""
+    magnitude = len(conjunct.value).bit_length() if conjunct.operator == "in" else 0
+    return conjunct.path, conjunct.operator, conjunct.denies, magnitude
 
 
 def _read_count(table: DocumentTable, choice: _Candidate, access_path: AccessPath, statistics: Statistics) -> float:
@@ -235,7 +237,7 @@ def _read_count(table: DocumentTable, choice: _Candidate, access_path: AccessPat
         return statistics.row_count
     count = seen = 0
     for start, stop in access_path.ranges[:COUNTED]:
-        count += sum(1 for _ in table.keys.scan(start, stop, False, COUNTED - count))
+        count += len(list(table.keys.scan(start, stop, False, COUNTED - count)))
         seen += 1
         if count >= COUNTED:
             break
@@ -317,7 +319,10 @@ def _choices(
             choice.access.read_rows, statistics.row_count, limit, bool(sort) and choice.is_reverse is None
         ),
     )
-    return [best] if not useful or useful == [best] else choices
+    if not useful or useful == [best]:
+        return [best]
+    # A whole index without the order is never cheaper than the table itself.
+    return [choice for choice in choices if choice is best or choice.access.index is None or choice in useful]
 
 
 def _share(
@@ -369,32 +374,33 @@ def _access_path(
     core: TransactionCore, table: DocumentTable, choice: _Candidate, conjuncts: Sequence[Conjunct], sort: Sort
 ) -> AccessPath:
     access, layout, is_sorted = choice.access, table.layout, bool(sort)
-    if access.choices:
+    equal: list[Sequence[object]] = []
+    count, has_lists = 1, False
+    for value in access.equal:
+        if isinstance(value, Choice):
+            alternatives, has_lists = _conjunct(value.items[0], conjuncts).value if value.items else (), True
+        else:
+            alternatives = (_conjunct(value, conjuncts).value,)
+        equal.append(alternatives)
+        count *= len(alternatives)
+    if has_lists:
         access = replace(access, equal=[_as_long(value, conjuncts) for value in access.equal])
     index = None if access.index is None else layout.index(access.index.id)
     keys = layout.keys if index is None else index.keys
     has_arrays = False
-    bounds = [None if bound is None else _conjunct(bound.expression, conjuncts) for bound in (access.low, access.high)]
-    low, high = (None if bound is None else bound.value for bound in bounds)
-    denied = [bound for bound in bounds if bound is not None and bound.denies]
+    lower = None if access.low is None else _conjunct(access.low.expression, conjuncts)
+    upper = None if access.high is None else _conjunct(access.high.expression, conjuncts)
+    low, high = None if lower is None else lower.value, None if upper is None else upper.value
+    denied = [bound for bound in (lower, upper) if bound is not None and bound.denies]
     if index is not None and not access.is_once:
         # To know it only saves a set of row keys, unless it decides on bounds or the order; and it asks all groups.
         matters = denied or (low is not None and high is not None) or (is_sorted and choice.is_reverse is not None)
         has_arrays = (not matters and bool(table.table.spread_paths)) or index.has_arrays(core)
-        if has_arrays and low is not None and not _is_of_one_element(*bounds):
+        if has_arrays and low is not None and not _is_of_one_element(lower, upper):
             high = None
-    equal = [
-        [_value(item, conjuncts, at) for at, item in enumerate(value.items)]
-        if isinstance(value, Choice)
-        else [_value(value, conjuncts)]
-        for value in access.equal
-    ]
     access_path = AccessPath(index, may_repeat=has_arrays, planned=access)
     access_path.is_sorted = is_sorted and choice.is_reverse is not None and not has_arrays
     access_path.is_reverse = access_path.is_sorted and bool(choice.is_reverse)
-    count = 1
-    for values in equal:
-        count *= len(values)
     ranges: list[ByteRange] | None = []
     if denied:
         ranges = table.ranges_without(keys, equal, denied[0])
@@ -406,7 +412,7 @@ def _access_path(
         ranges = table.ranges(keys, equal, low, high)
     if ranges and count <= MAX_RANGES:
         more = table.datetime_ranges(keys, equal, *((None, None) if denied else (low, high)))
-        if len(more) > MOST_PROBED or any(_has_keys(core, within) for within in more):
+        if more and (len(more) > MOST_PROBED or any(_has_keys(core, within) for within in more)):
             ranges = sorted([*ranges, *more])
             access_path.is_sorted = access_path.is_reverse = False
     if access_path.is_sorted and ranges and not denied:
@@ -452,11 +458,6 @@ def _as_long(value: plan.Expression, conjuncts: Sequence[Conjunct]) -> plan.Expr
 def _conjunct(expression: plan.Expression, conjuncts: Sequence[Conjunct]) -> Conjunct:
     assert isinstance(expression, plan.Parameter)
     return conjuncts[expression.index]
-
-
-def _value(expression: plan.Expression, conjuncts: Sequence[Conjunct], item: int | None = None) -> Any:
-    value = _conjunct(expression, conjuncts).value
-    return value if item is None else value[item]
 
 
 def _common(some: Sequence[ByteRange], others: Sequence[ByteRange]) -> list[ByteRange]:

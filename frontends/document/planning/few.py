@@ -135,13 +135,14 @@ class RandomSample(Struct):
 def few_of(pipeline: Pipeline) -> FirstOfGroups | RandomSample | None:
     """The few documents that the stages after the first $match need; None: all, as far as is known."""
     first: Mapping[str, object] = pipeline[0] if pipeline else {}
-    if isinstance(sample := first.get("$sample"), Mapping):
+    if "$sample" in first and isinstance(sample := first["$sample"], Mapping):
         size = whole(sample.get("size"))
         return None if not size or size < 0 else RandomSample(size)
     sort = first.get("$sort")
     group = (pipeline[1] if sort is not None and len(pipeline) > 1 else first).get("$group")
     if (
-        not isinstance(group, Mapping)
+        group is None
+        or not isinstance(group, (dict, Mapping))
         or not isinstance(path := group.get("_id"), str)
         or (path[:1] != "$" or path[1:2] in ("$", "") or path == "$_id")
     ):

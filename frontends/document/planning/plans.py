@@ -32,6 +32,7 @@ from phantomdb.frontends.document.storage.tables import document_table
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.known_fields import KnownFields
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
 LEAST_ROWS = 2000  # with fewer documents the stages are faster than planning
 LOADING_ROWS = 5  # times as many if DuckDB must be loaded first
 KEPT_PLANS = 200
+_REDUCING = frozenset({"$group", "$sortByCount", "$count", "$limit"})
 
 
 class PipelinePlan(Struct):
@@ -58,13 +60,26 @@ class _Plans(Bounded[Hashable, "PipelinePlan | None"]):
     """The key is the table, its versions and the pipeline. None: there is no plan."""
 
 
+def reach(pipeline: Pipeline) -> Pipeline:
+    """The stages that a plan can run at most: those up to the last one that leaves few documents."""
+    count = len(pipeline)
+    while count and _REDUCING.isdisjoint(pipeline[count - 1]):
+        count -= 1
+    return pipeline[:count]
+
+
+def is_large(engine: QueryEngine, table: Table) -> bool:
+    """Whether a table has enough rows for a plan. A capped one gets none, since only the stages know its order."""
+    least = LEAST_ROWS if engine.has_vector else LEAST_ROWS * LOADING_ROWS
+    return table.cap is None and engine.statistics.of(table).row_count >= least
+
+
 def run(
     session: Session, rows: RowTransaction, table: Table, pipeline: Pipeline
 ) -> tuple[Iterable[Document], PipelinePlan] | None:
     """The documents after the plan's stages; None: the stages themselves have to run."""
     engine = session.engine
-    least = LEAST_ROWS if engine.has_vector else LEAST_ROWS * LOADING_ROWS
-    if not rows.sees_all(table) or engine.statistics.of(table).row_count < least:
+    if not rows.sees_all(table) or not is_large(engine, table):
         return None
     inferred = engine.fields.of(table, rows)
     kept = engine.shared(_Plans, KEPT_PLANS)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
@@ -33,7 +32,7 @@ class Context(Struct, dict=True):
     their values are read while the pipeline runs. `lookup_worth(collection, path)`: the number of lookups of a value
     there after which reading the whole collection once is cheaper. `workspace`: memory and files for $sort and
     $group. `aggregate(collection, pipeline, variables)` runs a whole pipeline. `has_scores`: a search has given the
-    documents."""
+    documents. `note_added(count)`: told by $unwind how many documents it adds; may raise."""
 
     variables: Variables = field(default_factory=dict)
     find: Find | None = None
@@ -45,9 +44,11 @@ class Context(Struct, dict=True):
     aggregate: Callable[[str, Pipeline, Variables], Iterator[Document]] | None = None
     has_scores: bool = False
     operands: Callable[[str], ColumnOperands | None] | None = None  # how find() converts the values for a table
+    note_added: Callable[[int], None] | None = None
 
     def __post_init__(self) -> None:
-        self.variables.setdefault("NOW", now())
+        if "NOW" not in self.variables:
+            self.variables["NOW"] = now()
 
     def scope(self, document: Document) -> Variables:
         return {**self.variables, "ROOT": document}
@@ -123,16 +124,29 @@ def stage(name: str) -> Callable[[CompileStage], CompileStage]:
 
 def check_stages(pipeline: object) -> None:
     """Raises TypeError if the pipeline is not a list, and Location40323 if a stage is not an object with one field."""
-    if not isinstance(pipeline, list | tuple):
+    if not isinstance(pipeline, (list, tuple)):
         raise TypeError("pipeline must be a list")
-    if any(not isinstance(item, Mapping) or len(item) != 1 for item in pipeline):
-        raise fail(40323, "A pipeline stage specification object must contain exactly one field.")
+    for item in pipeline:
+        if not isinstance(item, (dict, Mapping)) or len(item) != 1:
+            raise fail(40323, "A pipeline stage specification object must contain exactly one field.")
+
+
+def compile_pipeline(pipeline: Pipeline, context: Context) -> Stage:
+    """Compiles a pipeline into one function. Raises the errors of compile_stages()."""
+    return partial(run_stages, compile_stages(pipeline, context))
+
+
+def run_stages(stages: Sequence[Stage], documents: Iterable[Document]) -> Iterator[Document]:
+    flow = iter(documents)
+    for step in stages:
+        flow = step(flow)
+    return flow
 
 
 @of_some_depth
-def compile_pipeline(pipeline: Pipeline, context: Context) -> Stage:
-    """Compiles a pipeline into one function. Raises CommandNotSupported for a stage that PhantomDB lacks, Location40324
-    for one that MongoDB lacks too, and the errors of check_stages()."""
+def compile_stages(pipeline: Pipeline, context: Context) -> list[Stage]:
+    """Compiles each stage; a $sort and the $limit directly behind it become one. Raises CommandNotSupported for a stage
+    that PhantomDB lacks, Location40324 for one that MongoDB lacks too, and the errors of check_stages()."""
     check_stages(pipeline)
     compiled: list[Stage] = []
     index = 0
@@ -156,14 +170,7 @@ def compile_pipeline(pipeline: Pipeline, context: Context) -> Stage:
         else:
             compiled.append(function(argument, context))
         index += 1
-
-    def run(documents: Iterable[Document]) -> Iterator[Document]:
-        flow = iter(documents)
-        for step in compiled:
-            flow = step(flow)
-        return flow
-
-    return run
+    return compiled
 
 
 def limit_behind(rest: Pipeline) -> tuple[int | None, bool]:
@@ -190,7 +197,11 @@ def first_of_order(pipeline: Pipeline) -> tuple[list[tuple[str, int]], int]:
 
 def leading_filter(pipeline: Pipeline) -> tuple[Mapping[str, object], int]:
     """Returns the filter of the leading $match stages, which an index can serve, and the number of these stages."""
-    filters = [item["$match"] for item in itertools.takewhile(lambda item: "$match" in item, pipeline)]
+    filters = []
+    for item in pipeline:
+        if "$match" not in item:
+            break
+        filters.append(item["$match"])
     if len(filters) <= 1:
         return (filters[0] if filters else {}), len(filters)
     return {"$and": filters}, len(filters)

@@ -21,13 +21,13 @@ from phantomdb.frontends.document.values import Document
 ID = "_id"
 _FIRST_ID = "_id as first seen"  # a field of a group while its _id is a sort key
 _Rewritten = tuple[list[Mapping[str, object]], Types]  # the stages in place of one, and the types of their documents
-_JOINING = ("$lookup", "$graphLookup", "$unionWith", "$facet")
+_JOINING = frozenset({"$lookup", "$graphLookup", "$unionWith", "$facet"})
 
 
 def in_column_types(pipeline: Pipeline, types: Types, types_of: Callable[[str], Types]) -> Pipeline:
     """Returns a valid pipeline itself if it needs no change. `types`: of its first documents. `types_of`: of those in
     another collection. Raises CommandNotSupported."""
-    if not types and not any(name in stage for stage in pipeline for name in _JOINING):
+    if not types and all(map(_JOINING.isdisjoint, pipeline)):
         return pipeline
     return _Propagation(types_of).pipeline(pipeline, types)[0]
 

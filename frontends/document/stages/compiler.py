@@ -18,8 +18,10 @@ from phantomdb.frontends.document.stages.base import (
     Pipeline,
     Stage,
     compile_pipeline,
+    compile_stages,
     first_of_order,
     leading_filter,
+    run_stages,
 )
 
 __all__ = [
@@ -32,8 +34,10 @@ __all__ = [
     "Pipeline",
     "Stage",
     "compile_pipeline",
+    "compile_stages",
     "first_of_order",
     "leading_filter",
+    "run_stages",
 ]
 
 FAMILIES = (documents, groups, joins, windows, gaps)

@@ -112,7 +112,7 @@ def skip_stage(argument: object, _context: Context) -> Stage:
 
 
 @stage("$unwind")
-def unwind_stage(argument: object, _context: Context) -> Stage:
+def unwind_stage(argument: object, context: Context) -> Stage:
     if isinstance(argument, str):
         argument = {"path": argument}
     if not isinstance(argument, Mapping):
@@ -135,10 +135,13 @@ def unwind_stage(argument: object, _context: Context) -> Stage:
     if index_name is not None and (not isinstance(index_name, str) or not index_name or index_name.startswith("$")):
         raise fail(28810, "expected a non-empty string that begins with no '$' for the includeArrayIndex option")
     steps = tuple(path[1:].split("."))
-    at, index_at = Route(steps, {}, True), Route(tuple((index_name or "x").split(".")), {}, True)
+    index_at = None if index_name is None else Route(tuple(index_name.split(".")), {}, True)
 
     def with_index(document: Document, index: int | None) -> Document:
-        return document if index_name is None else index_at.change(document, lambda _old: index)
+        if index_at is None:
+            return document
+        indexed: Document = index_at.change(document, lambda _old: None if index is None else values.long(index))
+        return indexed
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         for document in documents:
@@ -147,15 +150,23 @@ def unwind_stage(argument: object, _context: Context) -> Stage:
                 if not is_null(value) or keeps_empty:
                     yield with_index(document, None)
             elif value:
+                if context.note_added is not None:
+                    context.note_added(len(value) - 1)
                 for index, item in enumerate(value):
-                    yield with_index(
-                        at.change(document, lambda _old, item=item: item),  # type: ignore[misc]
-                        values.long(index),
-                    )
+                    yield with_index(_with_element(document, steps, item), index)
             elif keeps_empty:
-                yield with_index(at.change(document, lambda _old: MISSING), None)
+                yield with_index(_with_element(document, steps, MISSING), None)
 
     return run
+
+
+def _with_element(document: Document, steps: tuple[str, ...], element: object) -> Document:
+    """A copy with `element` in place of the array that _plain_path() has found; MISSING removes the array."""
+    name = steps[0]
+    changed = {**document, name: element if len(steps) == 1 else _with_element(document[name], steps[1:], element)}
+    if changed[name] is MISSING:
+        del changed[name]
+    return changed
 
 
 def _plain_path(value: object, steps: tuple[str, ...]) -> object:

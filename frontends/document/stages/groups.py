@@ -13,7 +13,7 @@ from phantomdb.core._ext.rows.spilling.sorter import Sorter
 from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.expressions.accumulator_states import Count, Deviation, First, State, Sum
-from phantomdb.frontends.document.expressions.base import fail
+from phantomdb.frontends.document.expressions.base import Variables, fail
 from phantomdb.frontends.document.expressions.compiler import compile_evaluate
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.stages.accumulators import Accumulator, compile_accumulator
@@ -37,13 +37,14 @@ class Gatherer:
                 raise fail(40236, f"The field name '{name}' cannot be an operator name")
             self.accumulators.append((name, compile_accumulator(specification, context.variables, context.variables)))
         self._fresh = self.start()
-        self.keeps_values = not all(isinstance(state, Sum | Count | Deviation) for state in self._fresh)
+        self.keeps_values = not all(isinstance(state, (Sum, Count, Deviation)) for state in self._fresh)
 
     def start(self) -> list[State]:
         return [accumulator.start() for _, accumulator in self.accumulators]
 
-    def add(self, states: list[State], document: Document) -> None:
-        scope = self.context.scope(document)
+    def add(self, states: list[State], document: Document, scope: Variables | None = None) -> None:
+        """`scope`: the document's, if the caller has it."""
+        scope = scope or self.context.scope(document)
         for (_, accumulator), state in zip(self.accumulators, states, strict=True):
             if not isinstance(state, First) or not state.is_set:  # it may fail for later documents
                 state.add(accumulator.evaluate(document, scope))
@@ -89,7 +90,8 @@ def group_stage(argument: object, context: Context) -> Stage:
         later: KeyedSpool[OrderKey, tuple[object, bytes]] | None = None
         size, claim = 0, workspace.claim("groups")
         for document in documents:
-            value = evaluated(group_by, document, context)
+            if (value := group_by(document, scope := context.scope(document))) is MISSING:
+                value = None
             key = order_key(value)
             if (group := groups.get(key)) is None:
                 if later is not None:
@@ -99,7 +101,7 @@ def group_stage(argument: object, context: Context) -> Stage:
                 size += least_bytes + size_of(value) + (size_of(document) if gatherer.keeps_values else 0)
                 if size > max(FREE_BYTES, claim.memory_bytes) and size > claim.grow(size):
                     later = KeyedSpool("groups", workspace.claim("groups", takes_memory=False))
-            gatherer.add(group[1], document)
+            gatherer.add(group[1], document, scope)
         for key in list(groups):
             yield gatherer.result(*groups.pop(key))
         claim.release()

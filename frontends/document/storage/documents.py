@@ -120,7 +120,10 @@ class Documents:
         """The matching documents, as they are at the call, in the order of `sort`, up to `limit`."""
         if filter_.text is not None:
             return self._find_text(filter_, sort, limit, hint)
-        access = self.access_path(filter_, sort, limit, hint)
+        return self.find_by(self.access_path(filter_, sort, limit, hint), filter_, sort, limit)
+
+    def find_by(self, access: AccessPath, filter_: Filter, sort: Sort = (), limit: int = 0) -> Iterator[Match]:
+        """find() without $text, by an access path that has all matches."""
         if not sort or access.is_sorted:
             self.first_batch = min(limit or FIRST_BATCH, FIRST_BATCH)
             matches = self.read(access, filter_)
@@ -144,9 +147,11 @@ class Documents:
         row_key, data = packed[_HEAD.size : _HEAD.size + size], packed[_HEAD.size + size :]
         return Match(row_key, self.whole(row_key, data), position, None, data, None if score < 0 else score)
 
-    def documents(self, filter_: Filter, sort: Sort, skip: int, limit: int, hint: Hint) -> Iterator[Document] | None:
-        """find() without row keys and positions, which is faster; None: not for this filter and sort."""
-        return None
+    def documents(self, access: AccessPath, filter_: Filter, sort: Sort, skip: int, limit: int) -> Iterator[Document]:
+        """A page of find_by(), without row keys and positions."""
+        end = skip + limit if limit else 0
+        matches = itertools.islice(self.find_by(access, filter_, sort, end), skip, end or None)
+        return (match.document for match in matches)
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Hint = None) -> AccessPath:
         raise NotImplementedError
@@ -190,16 +195,35 @@ class Documents:
         """The row keys of all documents that may match, if an ordinary index narrows them down to few."""
         if not (filter_.conjuncts or filter_.choices):
             return None
-        access, keys, skipped = self.access_path(filter_), [], len(self.table.layout.keys.prefix)
+        access = self.access_path(filter_)
+        entries = self.few_entries(access, FEW_MATCHES)
+        return None if entries is None else self.row_keys(access, entries)
+
+    def few_entries(self, access: AccessPath, too_many: int) -> list[list[tuple[bytes, bytes]]] | None:
+        """For each part of an access path, the keys in its ranges, and for an index their values. None: there are
+        `too_many`, or no condition narrows the path."""
+        space, left, found = TransactionKeySpace(self.core, ROWS_PREFIX), too_many, []
         for part in access.parts or [access]:
             if part.planned is None or part.planned.is_everything:
                 return None
+            entries: list[tuple[bytes, bytes]] = []
             for start, stop in part.ranges:
-                for key, value in TransactionKeySpace(self.core, ROWS_PREFIX).scan(start, stop, False, FEW_MATCHES):
-                    keys.append(key[skipped:] if part.index is None else part.index.row_key(key, value))
-                if len(keys) >= FEW_MATCHES:
+                scan = space.scan(start, stop, False, left - len(entries))
+                entries += [(key, b"") for key, _ in scan] if part.index is None else scan
+                if len(entries) >= left:
                     return None
-        return set(keys)
+            found.append(entries)
+            left -= len(entries)
+        return found
+
+    def row_keys(self, access: AccessPath, entries: list[list[tuple[bytes, bytes]]]) -> set[bytes]:
+        """The row keys that the result of few_entries() leads to."""
+        skipped = len(self.table.layout.keys.prefix)
+        return {
+            key[skipped:] if part.index is None else part.index.row_key(key, value)
+            for part, own in zip(access.parts or [access], entries, strict=True)
+            for key, value in own
+        }
 
     def read_ranked(
         self, ranking: Iterable[tuple[float, bytes]], filter_: Filter, among: Container[bytes] | None
@@ -544,12 +568,9 @@ class PlainDocuments(Documents):
             return iter(()) if entry is None else iter((Match(entry[0], entry[2], -1, None, entry[1]),))
         return super().find(filter_, sort, limit, hint)
 
-    def documents(self, filter_: Filter, sort: Sort, skip: int, limit: int, hint: Hint) -> Iterator[Document] | None:
-        if filter_.text is not None:
-            return None
-        access = self.access_path(filter_, sort, skip + limit if limit else 0, hint)
+    def documents(self, access: AccessPath, filter_: Filter, sort: Sort, skip: int, limit: int) -> Iterator[Document]:
         if access.parts or access.ties or (sort and not access.is_sorted):
-            return None
+            return super().documents(access, filter_, sort, skip, limit)
         return self._documents(self.scan(access, filter_), skip, limit)
 
     def _documents(self, scan: DocumentScan, skip: int, limit: int) -> Iterator[Document]:

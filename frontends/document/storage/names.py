@@ -28,22 +28,32 @@ def schemas(session: Session, catalog: Catalog) -> list[int]:
     database = catalog.database(session.name)
     if database is None:
         return []
-    exposed = session.identity.exposed_schemas
-    path = [name for name in session.search_path if name != TEMPORARY_SCHEMA and (exposed is None or name in exposed)]
-    schemas = (catalog.schema(database.id, name) for name in path)
-    return [schema.id for schema in schemas if schema is not None]
+    exposed, found = session.identity.exposed_schemas, []
+    for name in session.search_path:
+        is_searched = name != TEMPORARY_SCHEMA and (exposed is None or name in exposed)
+        if is_searched and (schema := catalog.schema(database.id, name)) is not None:
+            found.append(schema.id)
+    return found
+
+
+def find_source(session: Session, catalog: Catalog, name: str) -> Table | PipelineView | None:
+    """The table behind a collection, or the view of this name. Raises WrongObjectType if the name is that of a SQL view
+    or a sequence."""
+    path = schemas(session, catalog)
+    table = catalog.find(path, name)
+    if table is None:
+        return catalog.find_object((PipelineView,), path, name)
+    if not isinstance(table, Table):
+        raise WrongObjectType(f'"{name}" is not a table or collection', table=name)
+    return table
 
 
 def find(session: Session, catalog: Catalog, name: str) -> Table | None:
-    """The table behind a collection. Raises CommandNotSupportedOnView if the name is that of a view, so a call that can
-    read views asks find_view() first, or catches this. Raises WrongObjectType if it is that of a SQL view or a
-    sequence."""
-    table = catalog.find(schemas(session, catalog), name)
-    if table is None and find_view(session, catalog, name) is not None:
+    """find_source() for a call that cannot read views: raises CommandNotSupportedOnView for one."""
+    source = find_source(session, catalog, name)
+    if isinstance(source, PipelineView):
         raise CommandNotSupportedOnView(f"Namespace {session.name}.{name} is a view, not a collection")
-    if table is not None and not isinstance(table, Table):
-        raise WrongObjectType(f'"{name}" is not a table or collection', table=name)
-    return table
+    return source
 
 
 def find_view(session: Session, catalog: Catalog, name: str) -> PipelineView | None:

@@ -168,6 +168,9 @@ class DocumentTable:
     ) -> list[ByteRange]:
         """What ranges() leaves out, since only SQL writes it: the times within the millisecond of one of `equal`, and
         in a collection SQL's other kinds of dates."""
+        given = itertools.chain((low, high), *equal)
+        if not any(map(isinstance, given, itertools.repeat(datetime.date))):
+            return []
         found: set[ByteRange] = set()
         for position, alternatives in enumerate(equal):
             own = keys.types[position].kind
@@ -309,25 +312,22 @@ class CollectionTable(DocumentTable):
         return JSON_NULL if ends_with_id and position == len(keys.types) - 1 else None
 
     def _combinations(self, keys: OrderedKeys, equal: Sequence[Sequence[object]]) -> Iterator[tuple[Value, ...]]:
-        nulls = [self._null_at(keys, position) for position in range(len(equal))]
-        return itertools.product(
-            *[
-                [null if value is None else _lower(value) for one in some for value in _equal_numbers(one)]
-                for some, null in zip(equal, nulls, strict=True)
-            ]
-        )
+        parts = []
+        for position, alternatives in enumerate(equal):
+            part: list[Value] = []
+            for value in alternatives:
+                part += (self._null_at(keys, position),) if value is None else map(_lower, _equal_numbers(value))
+            parts.append(part)
+        return itertools.product(*parts)
 
     def ranges(
         self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: object, high: object
     ) -> list[ByteRange] | None:
+        combinations = self._combinations(keys, equal)
+        if low is None and high is None:
+            return sorted(set(map(keys.range, combinations)))
         first, last = _lower(low), _upper(high)
-        ranges = set()
-        for chosen in self._combinations(keys, equal):
-            if low is None and high is None:
-                ranges.add(keys.range(chosen))
-            else:
-                ranges.add(class_range(keys, chosen, first, last))
-        return sorted(ranges)
+        return sorted({class_range(keys, chosen, first, last) for chosen in combinations})
 
     def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[object]], denied: Conjunct) -> list[ByteRange]:
         bound = (_lower if denied.operator in ("lt", "lte") else _upper)(denied.value)
@@ -525,7 +525,7 @@ def _dated_all(value: object) -> object:
 def _equal_numbers(value: object) -> tuple[object, ...]:
     """The value, and its equal in the other class of numbers if that has another key: a float has the key of its
     shortest digits."""
-    if not values.is_number(value) or (isinstance(value, int) and abs(value) <= 2**53):
+    if (isinstance(value, int) and abs(value) <= 2**53) or not values.is_number(value):
         return (value,)
     number = values.number_of(value)
     if (isinstance(number, Decimal) and not number.is_finite()) or (near := float(number)) != number:
@@ -537,6 +537,8 @@ def _equal_numbers(value: object) -> tuple[object, ...]:
 
 def _native(value: object) -> Value:
     """A value in core's classes."""
+    if value is None or (type(value) is int and -1 << 63 <= value < 1 << 63):
+        return value
     return cast("Value", decode_document(values.encode(value)))
 
 

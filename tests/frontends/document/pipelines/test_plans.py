@@ -114,7 +114,7 @@ def test_find_with_a_sort_and_a_limit_runs_as_a_plan(db: phantomdb.Database, mon
         cursor = sale.find({"amount": {"$gt": 1}}, {"price": 1}).sort([("price", -1), ("town", 1)]).skip(2).limit(4)
         results.append(list(cursor))
     assert results[0] == results[1] and len(results[1]) == 4
-    assert [found is not None for found in ran] == [False, True]
+    assert [found is not None for found in ran] == [True]
 
 
 def test_an_exponential_expression_is_not_planned(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
