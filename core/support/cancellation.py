@@ -21,10 +21,15 @@ from phantomdb.core.support.stopping import thread
 from phantomdb.core.support.watchdog import watch
 
 
+def running_cancellation() -> Cancellation | None:
+    """The cancellation of the statement that the calling thread runs."""
+    running = getattr(thread.check, "__self__", None)
+    return running if isinstance(running, Cancellation) else None
+
+
 def has_deadline() -> bool:
     """Whether the statement that the calling thread runs has a timeout."""
-    running = getattr(thread.check, "__self__", None)
-    return isinstance(running, Cancellation) and running.deadline is not None
+    return (running := running_cancellation()) is not None and running.deadline is not None
 
 
 class Cancellation:

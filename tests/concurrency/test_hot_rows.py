@@ -10,6 +10,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import UniqueViolation
+from phantomdb.core.storage.locks.holder import LockHolder
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.waiting import lock_waiters, until
@@ -100,3 +101,35 @@ def test_a_deadlock_through_a_turn_is_found(db: phantomdb.Database, queue: Queue
     first.execute("ROLLBACK")
     errors.append(waiting.exception(60))
     assert "40P01" in [getattr(error, "sqlstate", None) for error in errors]
+
+
+@pytest.mark.parametrize(
+    "change", ["UPDATE wide SET a = a + 1, b = b + 1 WHERE id = 100", "UPDATE t SET n = 1 WHERE id IN ({own}, 100)"]
+)
+def test_a_statement_with_many_writes_queues_once(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, change: str
+) -> None:
+    """It waits for the first holder and, in its turn, for the one before it; not for each commit of the crowd."""
+    db.sql("CREATE TABLE wide (id int PRIMARY KEY, a int UNIQUE, b int); CREATE INDEX ON wide (b)")
+    db.sql("INSERT INTO wide VALUES (100, 0, 0); INSERT INTO t SELECT generate_series(3, 100), 0")
+    size, waits, wait = 8, list[int](), LockHolder.wait_for_writer
+    monkeypatch.setattr(LockHolder, "wait_for_writer", lambda *given: (waits.append(1), wait(*given)))
+    texts = [change.format(own=", ".join(map(str, range(5 * n + 1, 5 * n + 6)))) for n in range(size + 1)]
+    first, left = begun(db, texts.pop()), list(range(size))
+    locks = first.session.engine.store.term.locks
+
+    def commit_when_all_wait(session: SqlSession) -> None:
+        until(lambda: len(lock_waiters(locks)) == len(left))
+        session.execute("COMMIT")
+
+    def work(text: str) -> None:
+        session = begun(db, text)
+        left.pop()
+        commit_when_all_wait(session)
+
+    with ThreadPoolExecutor(size) as pool:
+        crowd = [pool.submit(work, text) for text in texts]
+        commit_when_all_wait(first)
+        for member in crowd:
+            member.result()
+    assert size <= len(waits) <= 2 * size

@@ -31,7 +31,8 @@ from phantomdb.core.support.stopping import check, thread
 RowLock = tuple[bytes, RowMode]  # with an internal key
 HeldLock = RowLock | tuple[Target, Mode]
 
-TURN_KEYS = 4  # of a statement's writes, among which it looks for the key that it waits for
+# A statement looks for the key that it waits for among its first writes. To ask for a key's holder may be a round trip.
+TURN_KEYS, FIRST_KEYS, LEAST_KEYS = 256, 4, 12
 # Giving back the intents of a refused statement wakes the transaction's waiters. Two in a deadlock would wake each
 # other for ever, so at one refusal of this many the intents are kept, and the cycle shows.
 REFUSALS_PER_KEPT_INTENTS = 16
@@ -240,8 +241,15 @@ class LockHolder(HolderFields):
         return routing is not None and routing.holds(self.core, key, self.number)
 
     def _wanted_of(self, number: int) -> bytes | None:
-        """Returns a key that the running statement writes and that the transaction `number` holds, or None."""
-        return next((key for key in self.unvalidated() if self.core.engine.holder(key, self.number) == number), None)
+        """Returns a key that the running statement writes and that the transaction `number` holds, or None.
+
+        The least keys come first, which are those of rows. The key of an index entry changes with each commit, so that
+        a crowd would have to form its queue anew each time."""
+        keys = self.unvalidated()
+        return self._held_by(number, dict.fromkeys([*sorted(keys)[:LEAST_KEYS], *keys[:FIRST_KEYS]]))
+
+    def _held_by(self, number: int, keys: Iterable[bytes]) -> bytes | None:
+        return next((key for key in keys if self.core.engine.holder(key, self.number) == number), None)
 
     def unvalidated(self, limit: int = TURN_KEYS) -> list[bytes]:
         """The first internal keys that the running statement has written; none if its writes have spilled."""
@@ -271,7 +279,7 @@ class LockHolder(HolderFields):
     def note_obstacle(self, number: int) -> None:
         """Notes whom to wait for, before a fast statement is undone because the transaction `number` is in its way."""
         if not thread.may_wait and isinstance(self.table, Watchable):
-            keys = self.unvalidated()  # the key only names a queue, so a worker need not ask about a single one
+            keys = self.unvalidated(2)  # the key only names a queue, so a worker need not ask about a single one
             key = keys[0] if len(keys) == 1 else self._wanted_of(number)
             self.obstacle = Obstacle(self.table, key or b"%d" % number, number)
 
@@ -351,8 +359,16 @@ class LockHolder(HolderFields):
         """Whether it has changed nothing. Its snapshot then gives it right answers without any lock on a table."""
         return not (self.writes or self.core.write_count)
 
-    def _others_of_thread(self) -> list[Owner]:
-        return [owner for owner in self.table.entered() if owner.thread == threading.get_ident() and owner is not self]
+    def _others(self, number: int | None) -> list[Owner]:
+        """The other open transactions, or only the one with `number`, which a crowd does not make harder to find."""
+        if number is None:
+            return [owner for owner in self.table.entered() if owner is not self]
+        owner = self.table.owner_of(number)
+        return [owner] if owner is not None and owner is not self and owner.number == number else []
+
+    def _others_of_thread(self, number: int | None = None) -> list[Owner]:
+        own = threading.get_ident()
+        return [owner for owner in self._others(number) if owner.thread == own]
 
     def _displace_readers(self, target: Target, mode: Mode) -> bool:
         """Takes a table's lock away from the neighbours that have only read; returns whether there were any."""
@@ -369,22 +385,24 @@ class LockHolder(HolderFields):
             self.table.release(reader, ())
         return bool(readers)
 
-    def neighbours(self) -> list[Owner]:
-        """The other open transactions that its thread may hold, if it is to go on past their locks.
+    def neighbours(self, number: int | None = None) -> list[Owner]:
+        """The other open transactions that its thread may hold, if it is to go on past their locks. With
+        `number`, only that one.
 
         A server does not know the threads of its clients, so there an optimistic transaction takes all those of
         db.transaction() for neighbours. One at "read committed" takes none: it would fail beside other programs, and
         its own program may be unable to run it again."""
         if not self.is_programs:
-            return self._others_of_thread() if self._would_wait_in_vain() else []
+            others = self._others_of_thread(number) if thread.may_wait else []
+            return others if others and self._would_wait_in_vain() else []
         if self.thread:
-            return self._others_of_thread()
-        others = [owner for owner in self.table.entered() if owner is not self]
-        return [owner for owner in others if owner.is_programs and not owner.thread] if self.is_optimistic else []
+            return self._others_of_thread(number)
+        others = self._others(number) if self.is_optimistic else []
+        return [owner for owner in others if owner.is_programs and not owner.thread]
 
     def was_refused_by_neighbour(self) -> bool:
         """Whether a neighbour is why lock_row() has last returned False."""
-        return any(owner.number == self.refused_by for owner in self.neighbours())
+        return bool(self.neighbours(self.refused_by))
 
     def modes_of_neighbours(self, target: Target, mode: Mode) -> set[Mode]:
         """The modes in which neighbours hold `target`, as far as these conflict with `mode`."""
@@ -407,9 +425,8 @@ class LockHolder(HolderFields):
             return False
         return any(
             isinstance(owner, LockHolder)
-            and owner.number == number
-            and (keeps_snapshot or owner.is_optimistic or self._wanted_of(number) is None)
-            for owner in self.neighbours()
+            and (keeps_snapshot or owner.is_optimistic or self._held_by(number, self.unvalidated(FIRST_KEYS)) is None)
+            for owner in self.neighbours(number)
         )
 
     def make_optimistic(self) -> None:
@@ -423,8 +440,8 @@ class LockHolder(HolderFields):
 
         Returns False if the transaction belongs to another thread. Raises RetryableConflict if it has no row locks, so
         that a lock on a table is in the way."""
-        for owner in self._others_of_thread():
-            is_own = owner.number == number and (owner.is_programs or self._would_wait_in_vain())
+        for owner in self._others_of_thread(number):
+            is_own = owner.is_programs or self._would_wait_in_vain()
             if not (is_own and isinstance(owner, LockHolder) and owner.is_optimistic):
                 continue
             if not owner.rows or owner.core.routed is not None:

@@ -14,6 +14,9 @@ unless `strong` has the relation; a request in a strong mode counts itself there
 Deadlocks are looked for before each wait, so none ever forms. A cycle that runs through the order of a queue is
 resolved by letting a request pass. In any other, the youngest transaction is told to start again, which lets each
 succeed in the end.
+
+The work for one request does not grow with the queue: a grant stops at the first request that blocks all others, the
+search for cycles first follows only the holders, and a waiter sleeps until it is answered or cancelled.
 """
 
 from __future__ import annotations
@@ -25,18 +28,24 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from typing import NamedTuple, Protocol
+from contextlib import suppress
+from math import inf
+from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
 from phantomdb.core._ext.rows.work_limit import is_inline
 from phantomdb.core._ext.storage.transactions.lock_owners import Owner
 from phantomdb.core._ext.values.giving_up import WouldBlock
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, Target, described
-from phantomdb.core.support.stopping import check, waiting
+from phantomdb.core.support.stopping import check, thread, waiting
 
+if TYPE_CHECKING:
+    from phantomdb.core.support.cancellation import Cancellation
+
+K = TypeVar("K")
 CHECK_S = 0.1  # interval at which a waiter checks whether it should stop
-LONGEST_CHECK_S = 0.5  # in a crowd, whose checks would take the processor from the holder
-CHECKS_PER_S = 500  # of all waiters together, up to that interval
+CHECKS_PER_S = 100  # of all waiters together: more would take the processor from the holder
+LONGEST_CHECK_S = 0.5  # for a waiter that nobody wakes when it has to stop
 
 serials = itertools.count(1)  # put locks and savepoints in order
 
@@ -72,21 +81,34 @@ class Entry(NamedTuple):
 
 
 class _Lock:
-    """A target that is held or waited for. Guarded by the table's mutex."""
+    """A target that is held or waited for. Guarded by the table's mutex.
 
-    __slots__ = ("holders", "queue", "target", "watchers")
+    The counts of modes only spare searches. They rise first and fall last, so Ctrl-C cannot leave one too low."""
+
+    __slots__ = ("has_passes", "held_modes", "holders", "queue", "queued_modes", "target", "watchers")
 
     def __init__(self, target: Target) -> None:
         self.target = target
         self.holders: dict[tuple[Owner, Mode], None] = {}
         self.queue: list[_Request] = []
+        self.held_modes: dict[Mode, int] = {}
+        self.queued_modes: dict[Mode, int] = {}
+        self.has_passes = False  # whether a request in the queue may pass others
         self.watchers: tuple[Callable[[], object], ...] = ()
+
+
+def _count(counts: dict[K, int], key: K, change: int) -> None:
+    """Changes a count in a multiset."""
+    if count := counts.get(key, 0) + change:
+        counts[key] = count
+    else:
+        del counts[key]
 
 
 class _Request:
     """An owner in the queue of a lock. Guarded by the table's mutex."""
 
-    __slots__ = ("answered", "earlier", "failure", "is_granted", "lock", "mode", "owner", "party", "passes")
+    __slots__ = ("earlier", "failure", "is_granted", "lock", "mode", "owner", "party", "passes", "woken")
 
     def __init__(self, owner: Owner, lock: _Lock, mode: Mode, earlier: list[int]) -> None:
         self.owner, self.party, self.lock, self.mode = owner, owner.session or owner, lock, mode
@@ -96,8 +118,13 @@ class _Request:
         self.passes: tuple[Owner, ...] = ()  # the parties before it in the queue that it does not wait for
         self.is_granted = False
         self.failure: PhantomError | None = None
-        self.answered = threading.Lock()  # released with the answer
-        self.answered.acquire()
+        self.woken = threading.Lock()
+        self.woken.acquire()
+
+    def wake(self) -> None:
+        """Lets the waiter look for its answer, or for a reason to stop. It needs no mutex."""
+        with suppress(RuntimeError):  # it has been woken already
+            self.woken.release()
 
 
 class Watchable:
@@ -277,16 +304,8 @@ class LockTable(Watchable):
             return len(lock.queue) if lock is not None else 0
 
     def _wait(self, request: _Request, timeout_s: float) -> None:
-        deadline = time.monotonic() + timeout_s
         try:
-            while (left_s := deadline - time.monotonic()) > 0:
-                pause_s = min(max(CHECK_S, len(self._waiting) / CHECKS_PER_S), LONGEST_CHECK_S)
-                if request.answered.acquire(timeout=min(left_s, pause_s)):
-                    break
-                check()
-                if self._abandoned:
-                    with self._mutex:
-                        self._release_abandoned()
+            self._sleep(request, time.monotonic() + timeout_s)
         except BaseException:  # also Ctrl-C. The caller must not be left with a lock that it knows nothing of
             with self._mutex:
                 self._withdraw(request)
@@ -298,6 +317,27 @@ class LockTable(Watchable):
                 self._withdraw(request)
         if not request.is_granted:
             raise request.failure or timed_out(request.lock.target, timeout_s)
+
+    def _sleep(self, request: _Request, deadline: float) -> None:
+        """Returns with the answer, or at the deadline. Raises if the thread's work must stop."""
+        running = _cancellation()
+        longest_s = LONGEST_CHECK_S if running is None and thread.check is not None else inf
+        if running is not None:
+            running.add(request.wake)
+        try:
+            while (left_s := deadline - (now := time.monotonic())) > 0:
+                if running is not None and running.deadline is not None:
+                    left_s = min(left_s, max(running.deadline - now, 0.0))
+                request.woken.acquire(timeout=min(left_s, longest_s, max(CHECK_S, len(self._waiting) / CHECKS_PER_S)))
+                if request.is_granted or request.failure is not None:
+                    return
+                check()
+                if self._abandoned:
+                    with self._mutex:
+                        self._release_abandoned()
+        finally:
+            if running is not None:
+                running.remove(request.wake)
 
     # ---------------------------------------------------------------- with the mutex: granting
 
@@ -322,6 +362,7 @@ class LockTable(Watchable):
         if lock.holders or lock.queue or is_strong:
             request = _Request(owner, lock, mode, list(self._entered) if is_strong else [])
             if self._is_blocked(request):
+                _count(lock.queued_modes, mode, 1)
                 lock.queue.append(request)
                 self._waiting[request.party] = request
                 return request
@@ -334,19 +375,17 @@ class LockTable(Watchable):
         if kind != "relation" or mode < Mode.SHARE:
             return False
         assert isinstance(relation, int)
-        if count := self.strong.get(relation, 0) + change:
-            self.strong[relation] = count
-        else:
-            del self.strong[relation]
+        _count(self.strong, relation, change)
         return True
 
     def _hold(self, owner: Owner, lock: _Lock, mode: Mode) -> None:
+        _count(lock.held_modes, mode, 1)
         owner.held[lock.target, mode], lock.holders[owner, mode] = next(serials), None  # no Ctrl-C comes in between
 
     def _holding(self, request: _Request) -> Iterator[Owner]:
         """The other parties that hold a lock which conflicts with the request."""
         conflicts, (kind, key) = CONFLICTS[request.mode], request.lock.target
-        for owner, mode in request.lock.holders:
+        for owner, mode in () if conflicts.isdisjoint(request.lock.held_modes) else request.lock.holders:
             if mode in conflicts and (party := owner.session or owner) is not request.party:
                 yield party
         if kind == "relation" and request.mode >= Mode.SHARE:
@@ -358,7 +397,7 @@ class LockTable(Watchable):
     def _ahead(self, request: _Request) -> Iterator[Owner]:
         """The parties with a conflicting request before this one."""
         conflicts = CONFLICTS[request.mode]
-        for other in request.lock.queue:
+        for other in () if conflicts.isdisjoint(request.lock.queued_modes) else request.lock.queue:
             if other is request:
                 return
             if other.mode in conflicts and other.party not in request.passes:
@@ -369,15 +408,28 @@ class LockTable(Watchable):
 
     def _grant(self, lock: _Lock) -> None:
         """Grants the requests that need not wait any more, and forgets a lock that is unused."""
-        for request in lock.queue[:] if not self._is_closed else ():
+        position = 0
+        blocked: frozenset[Mode] = frozenset()  # the modes that have to wait for a request before `position`
+        while position < len(lock.queue) and not self._is_closed:
+            request = lock.queue[position]
             if not self._is_blocked(request):
-                lock.queue.remove(request)
-                del self._waiting[request.party]
+                self._dequeue(request)
                 self._hold(request.owner, lock, request.mode)
                 request.is_granted = True
-                request.answered.release()
+                request.wake()
+                continue
+            position, blocked = position + 1, blocked | CONFLICTS[request.mode]
+            if not lock.has_passes and blocked.issuperset(lock.queued_modes):
+                break
+        if lock.has_passes:
+            lock.has_passes = any(request.passes for request in lock.queue)
         if not (lock.holders or lock.queue):
             del self._locks[lock.target]
+
+    def _dequeue(self, request: _Request) -> None:
+        request.lock.queue.remove(request)
+        del self._waiting[request.party]
+        _count(request.lock.queued_modes, request.mode, -1)
 
     def _grant_strong(self) -> None:
         """Grants strong requests that may be free now. Called when an owner's sets may have lost a relation."""
@@ -390,6 +442,7 @@ class LockTable(Watchable):
         if (owner, mode) in lock.holders:
             self._count_strong(target, mode, -1)
             del lock.holders[owner, mode]
+            _count(lock.held_modes, mode, -1)
         watchers, lock.watchers = lock.watchers, ()
         for released in watchers:
             released()
@@ -412,29 +465,33 @@ class LockTable(Watchable):
 
     def _withdraw(self, request: _Request) -> None:
         if self._waiting.get(request.party) is request:  # it has no answer yet
-            del self._waiting[request.party]
-            request.lock.queue.remove(request)
+            self._dequeue(request)
             self._count_strong(request.lock.target, request.mode, -1)
             self._grant(request.lock)
 
     def _dismiss(self, request: _Request, failure: PhantomError) -> None:
         self._withdraw(request)
         request.failure = failure
-        request.answered.release()
+        request.wake()
 
     # ---------------------------------------------------------------- with the mutex: deadlocks
 
     def _pass_own_waiters(self, request: _Request) -> None:
         """Lets a request pass those before it that wait for its own party."""
-        request.passes = tuple(
-            party for party in self._ahead(request) if request.party in self._holding(self._waiting[party])
-        )
-        if request.passes:
-            self._grant(request.lock)
+        if request.party not in self._parties_of(request.lock):
+            return
+        waiters = [party for party in self._ahead(request) if request.party in self._holding(self._waiting[party])]
+        if waiters:
+            self._let_pass(request, waiters)
+
+    def _let_pass(self, request: _Request, parties: list[Owner]) -> None:
+        request.lock.has_passes = True
+        request.passes += tuple(parties)
+        self._grant(request.lock)
 
     def _break_deadlocks(self, request: _Request) -> None:
         """Breaks each cycle that a new request would close. Every new cycle runs through the newest request."""
-        if not self._may_be_awaited(request):
+        if not self._may_close_cycle(request):
             return
         while self._waiting.get(request.party) is request:
             if cycle := self._cycle(request, through_queues=False):
@@ -446,18 +503,33 @@ class LockTable(Watchable):
                     for behind, ahead in zip(cycle, [*cycle[1:], request], strict=True)
                     if ahead.party not in self._holding(behind)
                 )
-                behind.passes += (ahead.party,)
-                self._grant(behind.lock)
+                self._let_pass(behind, [ahead.party])
             else:
                 return
 
-    def _may_be_awaited(self, request: _Request) -> bool:
-        """Returns whether anybody may be waiting for the request's party. That is false for most of a crowd that queues
-        for one row, which is then spared the search for cycles."""
-        is_of_session = request.owner is request.party and request.lock.target[0] == "advisory"
-        if self.strong or is_of_session:  # the locks of that session's transaction are not known here
-            return True
-        return any(self._locks[target].queue for owner in {request.owner, request.party} for target, _ in owner.held)
+    def _parties_of(self, lock: _Lock) -> set[Owner]:
+        """The parties that a request for the lock may have to wait for, other than those in its queue."""
+        parties = {owner.session or owner for owner, _ in lock.holders}
+        kind, key = lock.target
+        if kind == "relation" and key in self.strong:
+            parties.update(
+                [owner.session or owner for owner in self.entered() if key in owner.writes or key in owner.reads]
+            )
+        return parties
+
+    def _may_close_cycle(self, request: _Request) -> bool:
+        """Whether the holders of a new request's lock wait for its party, directly or not, in whatever modes. The
+        queues need no search: their members wait only for the same holders, and nobody is behind the new request."""
+        seen, pending = {request.lock}, [request.lock]
+        while pending:
+            parties = self._parties_of(pending.pop())
+            if request.party in parties:
+                return True
+            for party in parties:
+                if (further := self._waiting.get(party)) is not None and further.lock not in seen:
+                    seen.add(further.lock)
+                    pending.append(further.lock)
+        return False
 
     def _cycle(self, start: _Request, *, through_queues: bool) -> list[_Request]:
         """Returns a cycle of requests that begins with `start`, in which each waits for the party of the next; empty if
@@ -476,6 +548,14 @@ class LockTable(Watchable):
                     reached_from[further] = request
                     pending.append(further)
         return []
+
+
+def _cancellation() -> Cancellation | None:
+    if thread.check is None:
+        return None
+    from phantomdb.core.support.cancellation import running_cancellation  # a store without queries does not load it
+
+    return running_cancellation()
 
 
 def is_timeout(conflict: RetryableConflict) -> bool:

@@ -3,13 +3,21 @@
 from __future__ import annotations
 
 import random
+import sys
 import threading
 import time
+from collections.abc import Callable
+from types import FrameType
+from typing import Any
 
 import pytest
 
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict, TransactionClosed
+from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.storage.locks import LockTable, Mode, Owner
+from phantomdb.core.storage.locks import table as table_module
+from phantomdb.core.support import stopping
+from phantomdb.core.support.cancellation import Cancellation
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.variants("workers")
@@ -386,3 +394,70 @@ def test_a_finalizer_may_run_while_its_thread_is_in_the_table() -> None:
     with table._mutex:
         table.abandon(forgotten)
     assert table.try_acquire(Owner(2), ("row", b"k"), Mode.EXCLUSIVE)
+
+
+# -------------------------------------------------------------------- crowds
+
+
+def lines_run(work: Callable[[], object]) -> int:
+    """The number of lines of the lock table that the calling thread runs for `work`."""
+    count, before = 0, sys.gettrace()
+
+    def trace(frame: FrameType, event: str, _argument: object) -> Any:
+        nonlocal count
+        count += event == "line"
+        return trace if frame.f_code.co_filename == table_module.__file__ else None
+
+    sys.settrace(trace)
+    try:
+        work()
+    finally:
+        sys.settrace(before)
+    return count
+
+
+def work_beside_a_crowd(size: int) -> list[int]:
+    table, holder, newcomer, other = LockTable(), Owner(1), Owner(2), Owner(3)
+    table.acquire(other, ("relation", 1), Mode.ACCESS_EXCLUSIVE, 0)
+    take(table, holder, b"hot", 0)
+    take(table, newcomer, b"own", 0)
+    attempts = [Attempt(table, Owner(4), b"own"), *[Attempt(table, Owner(5 + n), b"hot") for n in range(size)]]
+    waiting(table, b"own")
+    waiting(table, b"hot", size)
+
+    def give_up() -> None:
+        with pytest.raises(RetryableConflict, match="lock timeout"):
+            take(table, newcomer, b"hot", 1e-12)
+
+    counts = [
+        lines_run(lambda: table.try_acquire(newcomer, ("row", b"hot"), Mode.EXCLUSIVE)),
+        lines_run(give_up),
+        lines_run(lambda: table.release_all(holder)),
+    ]
+    table.close()
+    assert sum(attempt.finish() is None for attempt in attempts) == 1
+    return counts
+
+
+def test_to_ask_to_give_up_and_to_release_cost_the_same_in_any_crowd() -> None:
+    assert work_beside_a_crowd(30) == work_beside_a_crowd(3)
+
+
+@pytest.mark.parametrize("timeout_s", [None, 0.01])
+def test_a_waiter_stops_without_polling(monkeypatch: pytest.MonkeyPatch, timeout_s: float | None) -> None:
+    monkeypatch.setattr(table_module, "CHECK_S", 10 * LONG_S)
+    monkeypatch.setattr(table_module, "LONGEST_CHECK_S", 10 * LONG_S)
+    table, running = LockTable(), Cancellation(timeout_s)
+    take(table, Owner(1), b"k", 0)
+
+    class Stoppable(Attempt):
+        def run(self) -> None:
+            stopping.thread.check = running.check
+            super().run()
+
+    attempt = Stoppable(table, Owner(2), b"k", 10 * LONG_S)
+    if timeout_s is None:
+        waiting(table, b"k")
+        running.cancel()
+    assert type(attempt.finish()) is (StatementCancelled if timeout_s is None else StatementTimeout)
+    assert not table.waiter_count(("row", b"k"))
