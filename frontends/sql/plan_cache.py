@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from phantomdb.core.values import Type
 
 CACHED_TEXTS = 1000
-CACHED_TREES = 50  # of texts that have come only once
+CACHED_TREES = 8  # of texts that have come only once; older trees would burden the garbage collector
 CACHED_PATHS = 100
 CACHED_CHARACTERS = 100_000  # of a text; longer ones are not kept, since their trees are large
 CHARACTER_BYTES = 40  # of a text, with its tree

@@ -23,7 +23,7 @@ from phantomdb.core.functions.properties import COMPARISONS
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.plans.facts import ELSEWHERE, PARAMETER, traits_of
-from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.plans.rewrite import parts_among, walk
 from phantomdb.core.values import BIGINT, DOUBLE, INT, TEXT, Kind, Type, array, class_of
 from phantomdb.core.values.parameters import bound_value, own_value
 
@@ -51,6 +51,8 @@ _TOLD_BY_CLASS = frozenset(
         Kind.UUID,
     }
 )
+_PARAMETERS = frozenset({plan.Parameter})
+_WITH_FREE_PLACES: frozenset[type[plan.Part]] = frozenset({plan.Project, plan.Cast, plan.Call})
 _CONVERTED = frozenset({list, tuple, dict, datetime.timedelta, bytearray, memoryview, Decimal})
 
 
@@ -71,25 +73,19 @@ def fitting(
     signs = PARAMETER | ELSEWHERE if isinstance(tree, tuple) else PARAMETER  # facts do not tell one behind AS OF
     if not traits_of(tree) & signs:
         return ParameterTypes(())
-    types: dict[int, Type] = {}
-    uses = Counter[int]()
+    parameters = parts_among(tree, _PARAMETERS)
+    types = {parameter.index: parameter.type for parameter in parameters}
+    uses = Counter([parameter.index for parameter in parameters])
     # where a parameter may be NULL, an integer of another size or an empty list without changing the plan
-    free = (
-        Counter(cell.index for row in tree for cell in row if isinstance(cell, plan.Parameter))
-        if isinstance(tree, tuple)
-        else Counter[int]()
-    )
-    for part in walk(tree):
-        if isinstance(part, plan.Parameter):
-            types[part.index] = part.type
-            uses[part.index] += 1
-        else:
-            free.update(item.index for item in _free_places(part) if isinstance(item, plan.Parameter))
+    places: list[plan.Part] = [cell for row in tree for cell in row] if isinstance(tree, tuple) else []
+    for part in parts_among(tree, _WITH_FREE_PLACES):
+        places += _free_places(part)
+    free = Counter([place.index for place in places if isinstance(place, plan.Parameter)])
     for index in () if isinstance(tree, tuple) else _showing_their_types(tree):
         free[index] = 0
     if any(type_.kind not in (*_TOLD_BY_CLASS, Kind.JSON, Kind.ARRAY) for type_ in types.values()):
         return None
-    as_arrays = Counter(_float_array_in(cell) for row in values for cell in row)
+    as_arrays = Counter([_float_array_in(cell) for row in values for cell in row])
     return ParameterTypes(
         [
             _rule(types[index], uses[index] == free[index], uses[index] == as_arrays[index])
@@ -140,7 +136,7 @@ def _is_float_array(value: Any) -> bool:
 def _showing_their_types(query: plan.Node) -> Iterator[int]:
     """The parameters whose types may decide that of a column: one that is a column itself, and integers in a numeric,
     whose precision follows their width."""
-    for item in (item for part in walk(query) if isinstance(part, plan.Project) for item in part.items):
+    for item in [item for part in parts_among(query, {plan.Project}) for item in part.items]:
         if isinstance(value := item.expression, plan.Parameter):
             yield value.index
         elif value.type.kind is Kind.DECIMAL:

@@ -51,6 +51,9 @@ _BEFORE_OPERAND = frozenset(
 # The same for words that are also names of columns: those behind a certain word, and those that begin a window's frame.
 _BEFORE_OPERAND_BEHIND = {b"FIRST": b"FETCH", b"NEXT": b"FETCH", b"TIME": b"SYSTEM", b"ZONE": b"TIME"}
 _FRAMES = (b"ROWS", b"RANGE", b"GROUPS")
+# The tokens at which an edit may begin, outside definitions.
+_EDITED_WORDS = frozenset({b":", b"AS", b"SNAPSHOT"})
+_EDITED_KINDS = frozenset({sql_text.PARAMETER, sql_text.OPERATOR, sql_text.TEXT})
 _BEFORE_COLLECTION = (b"ON", b"TEMP", b"TEMPORARY", b"UNLOGGED")
 _WITH_CONSTRAINTS = frozenset({b"TABLE", b"COLLECTION", b"DOMAIN", b"SCHEMA"})
 _CONSTRAINTS = (b"CHECK", b"FOREIGN", b"REFERENCES", b"UNIQUE", b"PRIMARY", b"EXCLUDE", b"CONSTRAINT")
@@ -144,7 +147,9 @@ class _Editor:
                 subscripts.append(word == b"[" and self._is_behind_operand(index))
             elif word in (b")", b"]") and len(subscripts) > 1:
                 subscripts.pop()
-            index = self._edited(index, subscripts[-1]) + 1
+            if self.is_definition or word in _EDITED_WORDS or self.tokens[index][0] in _EDITED_KINDS:
+                index = self._edited(index, subscripts[-1])
+            index += 1
         self._copy(len(self.data))
         self.parsed.text = b"".join(self._out).decode()
         self.parsed.parameters = tuple(self.numbers)
