@@ -61,6 +61,12 @@ class Documents:
         for key in self.keys:
             list(self.people.find({"email": f"user{key}@example.com"}))
 
+    def time_pipeline_by_index(self) -> None:
+        """Each call has a new value."""
+        group = {"$group": {"_id": "$city", "age": {"$max": "$age"}}}
+        for key in self.keys:
+            list(self.people.aggregate([{"$match": {"email": f"user{key}@example.com"}}, group]))
+
     def time_set(self) -> None:
         for key in self.keys:
             self.people.update_one({"_id": key}, {"$set": {"address.zip": str(self.next)}})

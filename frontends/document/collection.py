@@ -297,9 +297,8 @@ class Collection:
         """Runs a pipeline. It returns when the first documents are computed, or $out or $merge has written all."""
         refuse_others("aggregate", others)
         core = self._runner.session(session)
-        if (locale := locale_of(collation)) is None:
-            locale = locale_of_source(core, self.name)
-        aggregation = Aggregation(core, self.name, pipeline, let, maxTimeMS, locale)
+        aggregation = Aggregation(core, self.name, pipeline, let, maxTimeMS, locale_of(collation))
+        locale = aggregation.locale
         if writes(pipeline):
             try:
                 core.run_statement(lambda rows: list(aggregation.run(rows, hint)))
@@ -320,6 +319,7 @@ class Collection:
     def _aggregated(self, session: Transaction | None, aggregation: Aggregation, hint: Hint) -> Iterator[Document]:
         with self._runner.read_tables(session) as rows:
             yield from map(unscored, aggregation.run(rows, hint))
+        aggregation.close()
 
     def _replace_collection(self, name: str, documents: Sequence[Document]) -> None:
         """Replaces all documents of a collection; others see it happen at once. Indexes and validator stay."""

@@ -55,7 +55,7 @@ from phantomdb.frontends.document.planning.matches import (
 from phantomdb.frontends.document.planning.plans import PipelinePlan
 from phantomdb.frontends.document.scores import unscored
 from phantomdb.frontends.document.stages.base import STATISTICS, check_stages, is_search
-from phantomdb.frontends.document.stages.column_types import in_column_types, types_after
+from phantomdb.frontends.document.stages.column_types import has_column_types, in_column_types, types_after
 from phantomdb.frontends.document.stages.compiler import (
     Context,
     Pipeline,
@@ -96,7 +96,10 @@ def find_as_pipeline(filter_: Mapping[str, object] | None, sort: Sort, skip: int
 
 def locale_of_source(session: Session, name: str) -> str:
     """The collation of a pipeline over a collection or view, if the call names none."""
-    source = find_source(session, session.catalog, name)
+    return _locale_of(find_source(session, session.catalog, name))
+
+
+def _locale_of(source: Table | PipelineView | None) -> str:
     if isinstance(source, PipelineView):
         return source.collation
     return "" if source is None else default_locale(source)
@@ -131,7 +134,7 @@ class PlainGroup:
 
 
 def plain_group(stage: Mapping[str, object]) -> PlainGroup | None:
-    """Returns the fast implementation of a simple $group stage; None for any other stage."""
+    """Returns the fast implementation of a simple and valid $group stage; None for any other stage."""
     group = stage.get("$group")
     if group is None or not isinstance(group, (dict, Mapping)) or (key_path := _path(group.get(ID))) is None:
         return None
@@ -139,14 +142,15 @@ def plain_group(stage: Mapping[str, object]) -> PlainGroup | None:
     for name, accumulator in group.items():
         if name == ID:
             continue
-        if not isinstance(accumulator, Mapping) or len(accumulator) != 1:
+        if not isinstance(accumulator, (dict, Mapping)) or len(accumulator) != 1 or not _is_name(name):
             return None
         ((operator, argument),) = accumulator.items()
         path = _path(argument)
-        if operator not in ("$sum", "$avg", "$count") or (
-            path is None
-            and not ((operator == "$sum" and type(argument) is int and argument == 1) or operator == "$count")
-        ):
+        if path is not None:
+            is_plain = operator in ("$sum", "$avg")
+        else:
+            is_plain = (operator, type(argument), argument) in (("$sum", int, 1), ("$count", dict, {}))
+        if not is_plain:
             return None
         names.append(name)
         paths.append(path)
@@ -156,10 +160,18 @@ def plain_group(stage: Mapping[str, object]) -> PlainGroup | None:
 
 def _path(expression: object) -> list[str] | None:
     """The steps of "$a.b"; None for _id, which is not stored among the fields."""
-    if not isinstance(expression, str) or not expression.startswith("$") or expression.startswith("$$"):
+    if not isinstance(expression, str) or not expression.startswith("$"):
         return None
     steps = expression[1:].split(".")
-    return None if steps[0] == ID else steps
+    return steps if steps[0] != ID and all(map(_is_name, steps)) else None
+
+
+def _is_name(name: object) -> bool:
+    return isinstance(name, str) and name[:1] not in ("", "$") and "." not in name
+
+
+def _compiled_late(pipeline: Pipeline, context: Context, documents: Iterable[Document]) -> Iterator[Document]:
+    return compile_pipeline(pipeline, context)(documents)
 
 
 class Aggregation:
@@ -172,19 +184,22 @@ class Aggregation:
         pipeline: Pipeline,
         let: Mapping[str, object] | None,
         max_time_ms: int | None = None,
-        locale: str = "",
+        locale: str | None = "",
         depth: int = 0,
         check: Callable[[], None] | None = None,
     ) -> None:
-        """`locale` names the collation. Only the stages implement collations, so with one no plan takes their place.
-        `depth` is the number of views through which the collection is reached. `check` enforces the time limit of a
-        call that has begun."""
+        """`locale` names the collation; None: that of the collection. Only the stages implement collations, so with one
+        no plan takes their place. `depth` is the number of views through which the collection is reached. `check`
+        enforces the time limit of a call that has begun."""
         if depth >= VIEW_DEPTH_MAX:
             raise ViewDepthLimitExceeded
-        self.session, self.name, self._locale, self._depth = session, name, locale, depth
+        self._sources: tuple[Catalog | None, dict[str, Table | PipelineView]] = None, {}  # by name, in that catalog
+        if locale is None:
+            source = find_source(session, catalog := session.catalog, name)
+            self._sources, locale = (catalog, {} if source is None else {name: source}), _locale_of(source)
+        self.session, self.name, self.locale, self._depth = session, name, locale, depth
         self._max_time_ms, self._check = max_time_ms, check or check_of(session, max_time_ms)
         self._rows: RowTransaction | None = None
-        self._sources: tuple[Catalog | None, dict[str, Table | PipelineView]] = None, {}  # by name, in that catalog
         self._allowance: int | None = None  # documents that the stages may still add before a plan takes over
         variables = {
             name: value if value is MISSING else stored(value) for name, value in (let or {}).items() if name != CHECK
@@ -219,10 +234,14 @@ class Aggregation:
             return
         filter_, count = leading_filter(pipeline)
         self._filter = compile_filter(filter_, self._context.variables)
-        self._stages = compile_stages(pipeline[count:], self._context)
-        self._matches = count
-        first = pipeline[count] if len(pipeline) > count else {}
-        self._group = None if self._locale else plain_group(first)
+        self._matches, rest = count, pipeline[count:]
+        first = rest[0] if rest else {}
+        self._group = None if self.locale else plain_group(first)
+        if self._group is None:
+            self._stages = compile_stages(rest, self._context)
+        else:  # it is valid, and the scan seldom needs the stage itself
+            group = partial(_compiled_late, rest[:1], self._context)
+            self._stages = [group, *compile_stages(rest[1:], self._context)]
         # Each part reads the collection itself, so that none has to hold all documents.
         self._facets = {
             title: Aggregation(
@@ -231,15 +250,15 @@ class Aggregation:
                 [*pipeline[:count], *part],
                 self._context.variables,
                 self._max_time_ms,
-                self._locale,
+                self.locale,
                 self._depth,
             )
             for title, part in first.get("$facet", {}).items()
         }
         # count() and find() are faster for these: they count without decoding, and an index may give the first ones.
         self._counted: str | None = first.get("$count") if len(pipeline) == count + 1 else None
-        self._sort, self._limit = first_of_order(pipeline[count:])
-        self._few = None if self._locale else few_of(pipeline[count:])
+        self._sort, self._limit = first_of_order(rest)
+        self._few = None if self.locale else few_of(rest)
 
     def _run(self, documents: Iterable[Document]) -> Iterator[Document]:
         """Runs the stages after the leading $match."""
@@ -255,14 +274,20 @@ class Aggregation:
         if (below := self._below_view()) is not None:
             return below.run(rows, hint)
         self._take_column_types()
-        if self._locale:
-            return each_collated(self._locale, lambda: self._documents_of(rows, hint))
+        if self.locale:
+            return each_collated(self.locale, lambda: self._documents_of(rows, hint))
         return self._documents_of(rows, hint)
+
+    def close(self) -> None:
+        """Breaks the reference cycle with its context, which would leave all its parts to the garbage collector."""
+        vars(self).clear()
 
     def _take_column_types(self) -> None:
         """Compiles the pipeline again if it compares columns of tables, which only the transaction can tell."""
         own = {} if self._has_source or self._statistics is not None else self._types_of(self.name)
-        with collated(self._locale):
+        if not has_column_types(self._given, own) and self._pipeline is self._given:
+            return
+        with collated(self.locale):
             if (typed := in_column_types(self._given, own, self._types_of)) is not self._pipeline:
                 self._compile(typed)
 
@@ -287,11 +312,11 @@ class Aggregation:
         """A pipeline over the view `name`; None: there is no such view."""
         if not isinstance(view := self._source(name), PipelineView):
             return None
-        if view.collation != self._locale:
+        if view.collation != self.locale:
             raise OptionNotSupportedOnView(f"Cannot override the default collation of the view {name}")
         stages = [*pipeline_of(view), *pipeline]
         return Aggregation(
-            self.session, view.source, stages, variables, self._max_time_ms, self._locale, self._depth + 1, self._check
+            self.session, view.source, stages, variables, self._max_time_ms, self.locale, self._depth + 1, self._check
         )
 
     def _documents_of(self, rows: RowTransaction, hint: Hint) -> Iterator[Document]:
@@ -321,7 +346,7 @@ class Aggregation:
         reach = plans.reach(self._pipeline) if self._may_plan(documents, hint) else ()
         if not reach:
             return run_stages_by(None), None
-        is_unwound = any("$unwind" in stage for stage in reach)
+        is_unwound = "$unwind" in itertools.chain.from_iterable(reach)
         cost = SLOW_COST if is_unwound else DECODED_COST if self._group is None else GROUPED_COST
         access, bound = None, too_many(documents, cost)
         if not (is_few := self._filter.is_id and bound > 1):
@@ -343,7 +368,7 @@ class Aggregation:
     def _may_plan(self, documents: Documents, hint: Hint) -> bool:
         engine = self.session.engine
         return (
-            not (self._locale or hint is not None or documents.hides_rows or self._counted is not None)
+            not (self.locale or hint is not None or documents.hides_rows or self._counted is not None)
             and (self._group is None or engine.has_vector)
             and plans.is_large(engine, documents.table.table)
         )
@@ -439,7 +464,7 @@ class Aggregation:
         if self._statistics is not None:
             return {"stages": [{STATISTICS: {}}, *self._pipeline], "ok": 1.0}
         if self._search is not None:
-            with collated(self._locale):
+            with collated(self.locale):
                 return self._search.explain(self._documents(self.name), hint)
         if self._facets:
             parts = {title: part.explain(rows, hint)["stages"] for title, part in self._facets.items()}
@@ -451,7 +476,7 @@ class Aggregation:
         if (planned := self._by_best_way(rows, documents, hint, runs=False)[1]) is not None:
             return {"stages": [{"$plan": list(planned.stages)}, *planned.rest], "ok": 1.0}
         documents.examined_count = 0
-        with collated(self._locale):
+        with collated(self.locale):
             cursor = documents.explain(self._filter, self._sort, self._limit, hint)
         return {"stages": [{"$cursor": cursor}, *self._pipeline[self._matches :]], "ok": 1.0}
 
@@ -529,7 +554,7 @@ class Aggregation:
     def _aggregate(self, name: str, pipeline: Pipeline, variables: Mapping[str, object]) -> Iterator[Document]:
         assert self._rows is not None
         limit, check = self._max_time_ms, self._check
-        return Aggregation(self.session, name, pipeline, variables, limit, self._locale, self._depth, check).run(
+        return Aggregation(self.session, name, pipeline, variables, limit, self.locale, self._depth, check).run(
             self._rows
         )
 

@@ -190,8 +190,9 @@ def limit_behind(rest: Pipeline) -> tuple[int | None, bool]:
 def first_of_order(pipeline: Pipeline) -> tuple[list[tuple[str, int]], int]:
     """Returns the sort and the number of documents that the first stages of a pipeline read; 0 means all."""
     first: Mapping[str, Any] = pipeline[0] if pipeline else {}
-    limit = limit_behind(pipeline["$sort" in first :])[0] or 0
-    sort = list(first.get("$sort", {}).items()) if limit else []
+    if not (limit := limit_behind(pipeline["$sort" in first :])[0]):
+        return [], 0
+    sort = list(first.get("$sort", {}).items())
     return ([], 0) if any(direction not in (1, -1) for _, direction in sort) else (sort, limit)
 
 

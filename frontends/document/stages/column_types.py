@@ -27,9 +27,12 @@ _JOINING = frozenset({"$lookup", "$graphLookup", "$unionWith", "$facet"})
 def in_column_types(pipeline: Pipeline, types: Types, types_of: Callable[[str], Types]) -> Pipeline:
     """Returns a valid pipeline itself if it needs no change. `types`: of its first documents. `types_of`: of those in
     another collection. Raises CommandNotSupported."""
-    if not types and all(map(_JOINING.isdisjoint, pipeline)):
-        return pipeline
-    return _Propagation(types_of).pipeline(pipeline, types)[0]
+    return _Propagation(types_of).pipeline(pipeline, types)[0] if has_column_types(pipeline, types) else pipeline
+
+
+def has_column_types(pipeline: Pipeline, types: Types) -> bool:
+    """Whether a pipeline may meet the columns of a table, given the `types` of its first documents."""
+    return bool(types) or not all(map(_JOINING.isdisjoint, pipeline))
 
 
 def types_after(pipeline: Pipeline, types: Types, types_of: Callable[[str], Types]) -> Types:

@@ -19,17 +19,18 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
 
 PathMapping = Callable[[str], str | None]  # a path after a stage -> the path before it; None: the stage computes it
+_MOVING = frozenset({"$match", "$limit"})
 _COMPARED = ("$eq", "$in", "$gt", "$gte", "$lt", "$lte")
 
 
 def reordered(pipeline: Pipeline) -> Pipeline:
     """The pipeline in its best order; the same list if nothing moves. Raises the errors of check_stages()."""
     check_stages(pipeline)
-    if not any("$match" in item or "$limit" in item for item in pipeline[1:]):
+    if all(map(_MOVING.isdisjoint, pipeline[1:])):
         return pipeline
     done: list[Mapping[str, object]] = []
     for item in pipeline:
-        if isinstance(item.get("$match"), Mapping):
+        if "$match" in item and isinstance(item["$match"], (dict, Mapping)):
             stays = [part for part in _parts(item["$match"]) if not _moved(done, part)]
             if stays or not item["$match"]:
                 done.append({"$match": stays[0] if len(stays) == 1 else {"$and": stays} if stays else {}})

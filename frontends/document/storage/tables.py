@@ -79,7 +79,10 @@ def is_of_id(index: Index, table: Table) -> bool:
 
 def default_locale(table: Table) -> str:
     """The collation of the calls and indexes of a collection that name none."""
-    return next((index.collation for index in table.indexes if is_of_id(index, table)), "")
+    for index in table.indexes:
+        if index.collation and is_of_id(index, table):
+            return index.collation
+    return ""
 
 
 class DocumentTable:
