@@ -188,13 +188,26 @@ limit. When a key is removed, its connections are closed.
 Until `hello` is answered, a message has at most 64 KiB. `hello` must arrive within 10 seconds. If more than 1,000
 connections have not sent it, the oldest of them are closed.
 
+## Heartbeats
+
+The server answers PING with PONG at once, whatever runs. With `ZMQ_HEARTBEAT_IVL` and `ZMQ_HEARTBEAT_TTL`, a client
+that freezes loses its connection, and with it its transaction and locks:
+
+| the client's last traffic | the server |
+|---|---|
+| a PING with a time to live | closes the connection after that time of silence |
+| anything else, after such a PING | sends a PING after one to two such times of silence, and closes after one more |
+
+While the server reads no further calls, it sends a PONG every 0.1 s as a sign of life, and closes nothing for silence.
+
 ## Encryption
 
 On one machine the security mechanism is NULL. Connections from other machines must use the mechanism CURVE
 ([RFC 26](https://rfc.zeromq.org/spec/26/)). The server's public key is 32 bytes; in URLs (`server=`) they are written
 in URL-safe base64, without `=`. libzmq takes them as `ZMQ_CURVE_SERVERKEY`; the client may use any key pair of its own,
 since the key in `hello` identifies it. A client with the wrong server key gets the command ERROR with the reason `400`.
-A client that begins with NULL sees CURVE in the server's greeting, and the connection is closed.
+A client that begins with NULL sees CURVE in the server's greeting, and the connection is closed. So it is
+after a malformed command, a nonce that does not grow, or any command outside a box once the handshake is over.
 """
 
 if __name__ == "__main__":

@@ -17,20 +17,18 @@ from __future__ import annotations
 import base64
 import binascii
 import os
-from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument, PhantomError
 from phantomdb.protocol import frames
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 MECHANISM = b"CURVE"
 KEY_BYTES = 32
-_HELLO, _WELCOME, _INITIATE = b"\x05HELLO\x01\x00", b"\x07WELCOME", b"\x08INITIATE"
-_READY, _MESSAGE, _ERROR = b"\x05READY", b"\x07MESSAGE", b"\x05ERROR"
+_HELLO = b"\x05HELLO\x01\x00" + bytes(72)  # with the version, and padding that makes it larger than WELCOME
+_WELCOME, _INITIATE, _MESSAGE, _ERROR = b"\x07WELCOME", b"\x08INITIATE", b"\x07MESSAGE", b"\x05ERROR"
 _HELLO_BYTES, _WELCOME_BYTES, _INITIATE_BYTES_MIN, _COOKIE_BYTES, _VOUCH_BYTES = 200, 168, 257, 96, 96
-_MORE, _COMMAND = 1, 2  # of a message's flags inside the box
+_SIGNED = bytes(64)  # the content of HELLO's box
+_SHORT_NONCE_BYTES, _LONG_NONCE_BYTES = 8, 16
+_MORE, _COMMAND = 1, 2  # of a message's flags inside the box. The second is libzmq's, for PING and PONG
 
 
 class WrongServerKey(PhantomError):
@@ -70,158 +68,159 @@ def read(text: str) -> bytes:
     return key
 
 
+class _Boxes:
+    """The boxes between two key pairs, each preceded by its nonce. The shared key is computed once, since that is most
+    of a handshake's work. Methods raise CorruptionError.
+
+    A short nonce counts a side's boxes, which protects against replay. A long one is random."""
+
+    def __init__(self, secret: bytes, public: bytes | None = None) -> None:
+        """Without `public`, `secret` is the shared key itself."""
+        from nacl.bindings import crypto_box_afternm, crypto_box_beforenm, crypto_box_open_afternm
+        from nacl.exceptions import CryptoError
+
+        self._seal, self._open, self._failure = crypto_box_afternm, crypto_box_open_afternm, CryptoError
+        try:
+            self._shared = secret if public is None else crypto_box_beforenm(public, secret)
+        except CryptoError:  # a point of low order
+            raise CorruptionError("the other side's key is not valid") from None
+        self.sent_count, self.received_count = 0, -1  # the last short nonces
+
+    def seal_short(self, prefix: bytes, content: bytes) -> bytes:
+        self.sent_count += 1
+        nonce = self.sent_count.to_bytes(_SHORT_NONCE_BYTES)
+        return nonce + self._seal(content, prefix + nonce, self._shared)
+
+    def seal_long(self, prefix: bytes, content: bytes) -> bytes:
+        nonce = os.urandom(_LONG_NONCE_BYTES)
+        return nonce + self._seal(content, prefix + nonce, self._shared)
+
+    def open_short(self, prefix: bytes, data: bytes, start: int) -> bytes:
+        """Opens the box whose nonce is at `start`."""
+        nonce = data[start : start + _SHORT_NONCE_BYTES]
+        if (count := int.from_bytes(nonce)) <= self.received_count:
+            raise CorruptionError("an encrypted message was repeated, or is out of order")
+        content = self._opened(prefix + nonce, data[start + _SHORT_NONCE_BYTES :])
+        self.received_count = count
+        return content
+
+    def open_long(self, prefix: bytes, data: bytes) -> bytes:
+        return self._opened(prefix + data[:_LONG_NONCE_BYTES], data[_LONG_NONCE_BYTES:])
+
+    def _opened(self, nonce: bytes, box: bytes) -> bytes:
+        try:
+            return self._open(box, nonce, self._shared)
+        except self._failure:
+            raise CorruptionError("an encrypted message was changed in transit, or is for another recipient") from None
+
+
 class Channel:
     """Encrypts and decrypts messages after the handshake. One thread at a time may seal, and one may open."""
 
-    def __init__(self, secret: bytes, other: bytes, sent: bytes, received: bytes) -> None:
-        from nacl.bindings import crypto_box_afternm, crypto_box_beforenm, crypto_box_open_afternm
-
-        self._seal: Callable[..., bytes] = crypto_box_afternm
-        self._open: Callable[..., bytes] = crypto_box_open_afternm
-        self._shared = crypto_box_beforenm(other, secret)
+    def __init__(self, boxes: _Boxes, sent: bytes, received: bytes) -> None:
+        self._boxes = boxes
         self._sent, self._received = sent, received  # prefixes of the nonces
-        self._sent_count, self._received_count = 2, 1  # the highest nonces that the handshake uses
 
     def sealed(self, body: bytes, *, is_command: bool = False) -> bytes:
         """The frame of a message."""
-        self._sent_count += 1
-        nonce = self._sent_count.to_bytes(8, "big")
-        return frames.message(
-            _MESSAGE
-            + nonce
-            + self._seal(bytes((_COMMAND if is_command else 0,)) + body, self._sent + nonce, self._shared)
-        )
+        flags = bytes((_COMMAND if is_command else 0,))
+        return frames.message(_MESSAGE + self._boxes.seal_short(self._sent, flags + body))
 
     def opened(self, frame: bytes) -> tuple[bool, bytes]:
         """Decrypts a frame. Returns whether it is a command, and its body. Raises CorruptionError if the frame is
-        forged or replayed."""
-        nonce = frame[8:16]
-        count = int.from_bytes(nonce, "big")
-        if not frame.startswith(_MESSAGE) or len(nonce) < 8 or count <= self._received_count:
+        malformed, forged or replayed."""
+        if not frame.startswith(_MESSAGE):
             raise CorruptionError("an encrypted message was expected")
-        body = _opened(self._open, frame[16:], self._received + nonce, self._shared)
-        self._received_count = count
-        if not body or (body[0] & _MORE and len(body) > 1):
+        body = self._boxes.open_short(self._received, frame, len(_MESSAGE))
+        if not body or body[0] not in (0, _MORE, _COMMAND):
+            raise CorruptionError("the flags of an encrypted message are not valid")
+        if body[0] == _MORE and len(body) > 1:
             raise CorruptionError("a message must have one part")
         return body[0] != 0, body[1:]  # an empty part before it is REQ's delimiter, as a command
 
 
-def _opened(opening: Callable[..., bytes], *arguments: bytes) -> bytes:
-    """Raises CorruptionError if the box cannot be opened."""
-    from nacl.exceptions import CryptoError
-
-    try:
-        return opening(*arguments)
-    except (CryptoError, ValueError, TypeError):
-        raise CorruptionError("an encrypted message was changed in transit, or is for another recipient") from None
-
-
 class Client:
-    """The handshake of a client: hello(), initiate(WELCOME), channel(READY)."""
+    """The handshake of a client: hello(), initiate(WELCOME), channel(READY). Each raises CorruptionError, and the last
+    two WrongServerKey."""
 
     def __init__(self, server: bytes) -> None:
         self._server = server
         self._secret = new_key()
         self._public = public_key(self._secret)
-        self._channel: Channel | None = None
+        self._boxes = _Boxes(self._secret, server)
 
     def hello(self) -> bytes:
-        from nacl.bindings import crypto_box
-
-        nonce = (1).to_bytes(8, "big")
-        return frames.command(
-            _HELLO
-            + bytes(72)
-            + self._public
-            + nonce
-            + crypto_box(bytes(64), b"CurveZMQHELLO---" + nonce, self._server, self._secret)
-        )
+        return frames.command(_HELLO + self._public + self._boxes.seal_short(b"CurveZMQHELLO---", _SIGNED))
 
     def initiate(self, welcome: bytes) -> bytes:
-        """Raises WrongServerKey or CorruptionError."""
-        from nacl.bindings import crypto_box, crypto_box_open
-
-        _refused(welcome)
-        if not welcome.startswith(_WELCOME) or len(welcome) != _WELCOME_BYTES:
+        _require_answer(welcome, _WELCOME)
+        if len(welcome) != _WELCOME_BYTES:
             raise CorruptionError("the server does not speak CURVE")
-        opened = _opened(crypto_box_open, welcome[24:], b"WELCOME-" + welcome[8:24], self._server, self._secret)
-        other, cookie = opened[:KEY_BYTES], opened[KEY_BYTES:]
-        self._channel = Channel(self._secret, other, b"CurveZMQMESSAGEC", b"CurveZMQMESSAGES")
-        own, nonce, vouch_nonce = new_key(), (2).to_bytes(8, "big"), os.urandom(16)
-        vouch = vouch_nonce + crypto_box(self._public + self._server, b"VOUCH---" + vouch_nonce, other, own)
-        return frames.command(
-            _INITIATE
-            + cookie
-            + nonce
-            + crypto_box(
-                public_key(own) + vouch + frames.properties(b"DEALER"), b"CurveZMQINITIATE" + nonce, other, self._secret
-            )
-        )
+        opened = self._boxes.open_long(b"WELCOME-", welcome[len(_WELCOME) :])
+        transient, cookie, own = opened[:KEY_BYTES], opened[KEY_BYTES:], new_key()
+        boxes = _Boxes(self._secret, transient)
+        boxes.sent_count, self._boxes = self._boxes.sent_count, boxes
+        vouch = _Boxes(own, transient).seal_long(b"VOUCH---", self._public + self._server)
+        content = public_key(own) + vouch + frames.properties(b"DEALER")
+        return frames.command(_INITIATE + cookie + boxes.seal_short(b"CurveZMQINITIATE", content))
 
     def channel(self, ready: bytes) -> Channel:
-        """Raises CorruptionError if READY is not valid."""
-        _refused(ready)
-        channel = self._channel
-        if not ready.startswith(_READY) or channel is None:
-            raise CorruptionError("the server does not speak CURVE")
-        _opened(channel._open, ready[14:], b"CurveZMQREADY---" + ready[6:14], channel._shared)
-        return channel
+        _require_answer(ready, frames.READY)
+        frames.check_properties(self._boxes.open_short(b"CurveZMQREADY---", ready, len(frames.READY)), b"DEALER")
+        return Channel(self._boxes, b"CurveZMQMESSAGEC", b"CurveZMQMESSAGES")
 
 
-def _refused(command: bytes) -> None:
+def _require_answer(command: bytes, name: bytes) -> None:
     if command.startswith(_ERROR):
         raise WrongServerKey
+    if not command.startswith(name):
+        raise CorruptionError("the server does not speak CURVE")
 
 
 class Server:
-    """The handshake of a server with the secret key `secret`."""
+    """The handshake of a server with the secret key `secret`. Between HELLO and INITIATE the transient keys are only in
+    the cookie, whose key serves once."""
 
     def __init__(self, secret: bytes) -> None:
-        self._secret, self._own = secret, new_key()
-        self._client = b""
-        self._cookie = b""
+        self._secret = secret
+        self._cookies: _Boxes | None = None
+        self._hello_count = -1  # the nonce of HELLO, once that has come
         self.channel: Channel | None = None
 
     def answer(self, command: bytes) -> bytes:
         """Answer HELLO, then INITIATE, after which `channel` is set. Raises CorruptionError."""
-        return self._initiated(command) if self._cookie else self._greeted(command)
+        return self._greeted(command) if self._hello_count < 0 else self._initiated(command)
 
     def refusal(self) -> bytes:
         """The answer to a client that has the wrong server key."""
         return frames.command(_ERROR + b"\x03400")
 
     def _greeted(self, hello: bytes) -> bytes:
-        from nacl.bindings import crypto_box, crypto_box_open
-
         if not hello.startswith(_HELLO) or len(hello) != _HELLO_BYTES:
             raise CorruptionError("the client does not speak CURVE")
-        self._client = hello[80:112]
-        _opened(crypto_box_open, hello[120:], b"CurveZMQHELLO---" + hello[112:120], self._client, self._secret)
-        # Other servers store their state for a client in the cookie until it answers. We hold the connection anyway, so
-        # ours is just random.
-        self._cookie, nonce = os.urandom(_COOKIE_BYTES), os.urandom(16)
-        return frames.command(
-            _WELCOME
-            + nonce
-            + crypto_box(public_key(self._own) + self._cookie, b"WELCOME-" + nonce, self._client, self._secret)
-        )
+        nonce_at = len(_HELLO) + KEY_BYTES
+        client = hello[len(_HELLO) : nonce_at]
+        boxes = _Boxes(self._secret, client)
+        if boxes.open_short(b"CurveZMQHELLO---", hello, nonce_at) != _SIGNED:
+            raise CorruptionError("the client does not speak CURVE")
+        own, self._cookies, self._hello_count = new_key(), _Boxes(new_key()), boxes.received_count
+        cookie = self._cookies.seal_long(b"COOKIE--", client + own)
+        return frames.command(_WELCOME + boxes.seal_long(b"WELCOME-", public_key(own) + cookie))
 
     def _initiated(self, initiate: bytes) -> bytes:
-        from nacl.bindings import crypto_box, crypto_box_open
-
-        if not initiate.startswith(_INITIATE) or len(initiate) < _INITIATE_BYTES_MIN or initiate[9:105] != self._cookie:
+        cookies, self._cookies = self._cookies, None
+        if cookies is None or not initiate.startswith(_INITIATE) or len(initiate) < _INITIATE_BYTES_MIN:
             raise CorruptionError("the client does not speak CURVE")
-        opened = _opened(
-            crypto_box_open, initiate[113:], b"CurveZMQINITIATE" + initiate[105:113], self._client, self._own
-        )
-        long_term, vouch = opened[:KEY_BYTES], opened[KEY_BYTES : KEY_BYTES + _VOUCH_BYTES]
-        vouched = _opened(crypto_box_open, vouch[16:], b"VOUCH---" + vouch[:16], long_term, self._own)
-        if vouched != self._client + public_key(self._secret):
+        nonce_at, metadata_at = len(_INITIATE) + _COOKIE_BYTES, KEY_BYTES + _VOUCH_BYTES
+        keys = cookies.open_long(b"COOKIE--", initiate[len(_INITIATE) : nonce_at])
+        client, own = keys[:KEY_BYTES], keys[KEY_BYTES:]
+        boxes = _Boxes(own, client)
+        boxes.received_count = self._hello_count
+        content = boxes.open_short(b"CurveZMQINITIATE", initiate, nonce_at)
+        vouched = _Boxes(own, content[:KEY_BYTES]).open_long(b"VOUCH---", content[KEY_BYTES:metadata_at])
+        if vouched != client + public_key(self._secret):
             raise CorruptionError("the client's keys do not belong together")
-        self.channel = Channel(self._own, self._client, b"CurveZMQMESSAGES", b"CurveZMQMESSAGEC")
-        nonce = (1).to_bytes(8, "big")
-        return frames.command(
-            _READY
-            + nonce
-            + crypto_box(frames.properties(b"ROUTER"), b"CurveZMQREADY---" + nonce, self._client, self._own)
-        )
+        frames.check_properties(content[metadata_at:], b"ROUTER")
+        ready = frames.READY + boxes.seal_short(b"CurveZMQREADY---", frames.properties(b"ROUTER"))
+        self.channel = Channel(boxes, b"CurveZMQMESSAGES", b"CurveZMQMESSAGEC")
+        return frames.command(ready)

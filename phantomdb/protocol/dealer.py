@@ -24,7 +24,6 @@ FAR = (
     "a connection to another machine has to be encrypted: phantomdb://KEY@host:port?server=..., with the key "
     "that phantomdb serve shows"
 )
-_PING = b"\x04PING\0\0"  # with a time to live of 0: none
 
 
 class Dealer:
@@ -50,7 +49,7 @@ class Dealer:
         return frames.mechanism_of(greeting)
 
     def ping(self) -> bytes:
-        return frames.command(_PING)
+        return frames.command(frames.PLAIN_PING)
 
 
 class SealedDealer(Dealer):
@@ -80,7 +79,7 @@ class SealedDealer(Dealer):
             yield b""
 
     def ping(self) -> bytes:
-        return self.channel.sealed(_PING, is_command=True)
+        return self.channel.sealed(frames.PLAIN_PING, is_command=True)
 
 
 def _sealed(channel: Channel, message: Message) -> bytes:

@@ -8,6 +8,7 @@ round trip; a plain socket avoids that. This module has the handshake; messages 
 
 from __future__ import annotations
 
+import re
 import struct
 
 from phantomdb.core.errors import CorruptionError
@@ -17,11 +18,15 @@ GREETING_BYTES = 64
 VERSION_BYTES = 12  # the start of the greeting, the same for every mechanism
 _SIGNATURE = b"\xff" + bytes(8) + b"\x7f"
 _SHORT_BODY = 255
-_PING, _PONG = b"\x04PING", b"\x04PONG"
+READY, PING, PONG = b"\x05READY", b"\x04PING", b"\x04PONG"  # how the bodies of these commands begin
+PLAIN_PING = PING + bytes(2)  # without a time to live
+_PROPERTY_NAME = re.compile(rb"[A-Za-z0-9_.+-]+")
+_PEER_TYPES = {b"DEALER": (b"REP", b"DEALER", b"ROUTER"), b"ROUTER": (b"REQ", b"DEALER", b"ROUTER")}
 
 
 def greeting(mechanism: bytes = b"NULL", *, is_server: bool = False) -> bytes:
-    return _SIGNATURE + b"\x03\x01" + mechanism.ljust(20, b"\0") + bytes([is_server]) + bytes(31)
+    as_server = is_server and mechanism != b"NULL"  # which has no roles
+    return _SIGNATURE + b"\x03\x01" + mechanism.ljust(20, b"\0") + bytes([as_server]) + bytes(31)
 
 
 def is_greeting(data: bytes) -> bool:
@@ -38,12 +43,30 @@ def mechanism_of(data: bytes) -> bytes:
     return data[12:32].rstrip(b"\0")
 
 
+def knows_heartbeats(greeting: bytes) -> bool:
+    """Whether a greeting is of ZMTP 3.1 or later, which has PING and PONG."""
+    return greeting[10:12] >= b"\x03\x01"
+
+
 def ready(socket_type: bytes) -> bytes:
-    return command(b"\x05READY" + properties(socket_type))
+    return command(READY + properties(socket_type))
 
 
 def properties(socket_type: bytes) -> bytes:
     return b"\x0bSocket-Type" + struct.pack(">I", len(socket_type)) + socket_type
+
+
+def check_properties(metadata: bytes, own_type: bytes) -> None:
+    """Raises CorruptionError if a peer's metadata is malformed, or names a socket type that does not go with ours."""
+    at = 0
+    while at < len(metadata):
+        size_at = at + 1 + metadata[at]
+        name, value_at = metadata[at + 1 : size_at], size_at + 4
+        at = value_at + int.from_bytes(metadata[size_at:value_at])
+        if at > len(metadata) or not _PROPERTY_NAME.fullmatch(name):
+            raise CorruptionError("the properties in the other side's handshake are malformed")
+        if name.lower() == b"socket-type" and metadata[value_at:at] not in _PEER_TYPES[own_type]:
+            raise CorruptionError(f"the type of the other side's socket does not go with {own_type.decode()}")
 
 
 def command(body: bytes) -> bytes:
@@ -61,6 +84,6 @@ def _frame(flags: int, body: bytes) -> bytes:
     return struct.pack(">BQ", flags | LONG, size) + body
 
 
-def answer_to(body: bytes) -> bytes:
-    """The answer to a command that arrived encrypted: PONG for a PING, otherwise nothing."""
-    return _PONG + body[7:23] if body.startswith(_PING) else b""  # the context follows two bytes of TTL
+def read_ping(body: bytes) -> tuple[float, bytes]:
+    """The time to live of a PING, in seconds, and the PONG that answers it, which echoes up to 16 bytes of context."""
+    return int.from_bytes(body[5:7]) / 10, PONG + body[7:23]

@@ -1,4 +1,4 @@
-"""Fuzzes our compiled parsers with atheris under AddressSanitizer. It needs clang and a build in place.
+"""Fuzzes our parsers with atheris under AddressSanitizer. It needs clang and a build in place.
 
     python -m tests.fuzz SECONDS [TARGET ...]       each target for so long; `make fuzz` runs all
 

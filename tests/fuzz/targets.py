@@ -1,4 +1,4 @@
-"""Our compiled parsers as functions of bytes, with valid inputs to start from.
+"""Our parsers as functions of bytes, with valid inputs to start from.
 
 A target returns if its input is read or refused in good order. Any exception that leaves it is a fault.
 """
@@ -26,9 +26,11 @@ from phantomdb.core.files.files import FileFormat
 from phantomdb.core.files.formats.fields import reader_of
 from phantomdb.core.values import INT, JSON, NUMERIC, TEXT, array
 from phantomdb.frontends.postgres.conversation import PostgresConversation
+from phantomdb.protocol import frames as zmtp_frames
 from phantomdb.protocol._ext.zmtp import Frames, framed
 from phantomdb.protocol.values import codec, packed, unpacked
 from tests.support.postgresql import wire
+from tests.support.server.curve_peers import CLIENT_FIELDS, SERVER_FIELDS, meet_our_client, meet_our_server
 
 
 class Target(NamedTuple):
@@ -108,6 +110,39 @@ def zmtp(data: bytes) -> None:
     frames.feed(data)
     with suppress(PhantomError):
         frames.answer(codec, 1)
+
+
+_CURVE_FIELDS = [
+    *[(meet_our_server, field) for field in CLIENT_FIELDS],
+    *[(meet_our_client, field) for field in SERVER_FIELDS],
+]
+_FREE_FIELDS = ("metadata", "payload", "nonce", "key")  # other values than the usual ones may be right
+_METADATA = zmtp_frames.properties(b"DEALER") + b"\x08Identity\0\0\0\2ab"
+
+
+@target(
+    *[bytes([number, 0, 0, 1]) for number in range(len(_CURVE_FIELDS))],
+    *[bytes([number, 0, 255]) + _METADATA for number, (_, field) in enumerate(_CURVE_FIELDS) if field == "metadata"],
+)
+def curve_handshakes(data: bytes) -> None:
+    """Random bytes would never pass a box. So three bytes choose a field of a right handshake and a part of it, which
+    the rest replaces before it is sealed."""
+    number, start, size = data[:3].ljust(3, b"\0")
+    (meet, field), is_changed = _CURVE_FIELDS[number % len(_CURVE_FIELDS)], False
+
+    def change(name: str, right: bytes) -> bytes:
+        nonlocal is_changed
+        if name != field:
+            return right
+        at = start % len(right)
+        wrong = right[:at] + data[3:] + right[at + size :]
+        is_changed = not wrong.startswith(right) if field == "vouch" else wrong != right  # metadata follows a vouch
+        return wrong
+
+    with suppress(PhantomError):
+        message = meet(change)
+        assert field == "payload" or message == (False, b"text")
+        assert not is_changed or field.endswith(_FREE_FIELDS), field
 
 
 class Host:

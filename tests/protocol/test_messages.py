@@ -193,17 +193,6 @@ def test_frames_are_read_from_pieces_of_any_size() -> None:
     assert len(received) == 0
 
 
-def test_a_ping_is_answered_with_its_context() -> None:
-    received = Frames(100)
-    received.feed(frames.command(b"\x04PING\x00\x01context") + frames.command(b"\x04PONG") + frames.message(b"x"))
-    assert list(received.bodies()) == [(False, b"x")]
-    assert received.answers == frames.command(b"\x04PONGcontext")
-    received.answers = b""
-    received.feed(frames.command(b"\x04PING\x00\x01" + bytes(range(30))))
-    assert list(received.bodies()) == []
-    assert received.answers == frames.command(b"\x04PONG" + bytes(range(16)))  # no context is longer
-
-
 def test_malformed_frames_are_refused() -> None:
     for data, error in (
         (b"\x80\x00", CorruptionError),

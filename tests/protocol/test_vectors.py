@@ -23,10 +23,10 @@ def test_frames_equal_their_vectors(vector: dict[str, Any]) -> None:
     elif name.startswith("PING"):
         received = Frames(1000)
         received.feed(data)
-        assert list(received.bodies()) == []
-        assert received.answers.hex() == next(
-            vector["hex"] for vector in VECTORS["frames"] if vector["name"].startswith("PONG")
-        )
+        ((is_command, body),) = received.bodies()
+        pong = next(vector["hex"] for vector in VECTORS["frames"] if vector["name"].startswith("PONG"))
+        ttl_s, answer = frames.read_ping(body)
+        assert (is_command, ttl_s, frames.command(answer).hex()) == (True, 10, pong)
     elif "body" in vector:
         body = bytes.fromhex(vector["body"])
         received = Frames(1000)

@@ -62,7 +62,7 @@ cdef class FastAnswers:
         finally:
             self.mutex.release()
             buffer_free(&out)
-        return count if len(self.frames) or self.frames.answers else None
+        return count if len(self.frames) else None
 
     cdef bint next(self, Frame *frame) except -1:
         """False also if the frame cannot be read: the general path meets it again, and answers."""

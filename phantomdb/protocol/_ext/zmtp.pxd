@@ -18,12 +18,11 @@ cdef class Frames:
     cdef Buffer received
     cdef size_t at                   # the bytes before it are consumed
     cdef public uint64_t limit       # bytes of a message
-    cdef public bytes answers
+    cdef readonly uint64_t total_bytes   # that have ever been received
     # 1: the next whole frame; 0: it has not come yet.
     cdef int next(self, Frame *frame) except -1
     # Reads what has come; 0: the other side has closed. BlockingIOError.
     cdef Py_ssize_t read(self, int handle) except -1
-    cdef int pong(self, const Frame *frame) except -1
     cdef int make_room(self, size_t size) except -1
     cdef size_t read_size(self)
     cdef list read_answer(self, const Frame *frame, object number, Codec codec)

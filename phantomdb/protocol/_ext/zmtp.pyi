@@ -6,9 +6,9 @@ from typing import Any
 from phantomdb.protocol._ext.messagepack import Codec
 
 class Frames:
-    """Parses what a peer sends, in pieces of any size. `answers`: the PONGs to send for its PINGs."""
+    """Parses what a peer sends, in pieces of any size. `total_bytes`: how many it has ever received."""
 
-    answers: bytes
+    total_bytes: int
     limit: int
     def __init__(self, limit: int) -> None: ...
     def __len__(self) -> int: ...

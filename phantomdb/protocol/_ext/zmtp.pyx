@@ -7,7 +7,7 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.errno cimport errno
 from libc.stdint cimport uint8_t, uint64_t
 from libc.stddef cimport size_t
-from libc.string cimport memcmp, memmove
+from libc.string cimport memmove
 
 from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
@@ -25,7 +25,6 @@ cdef enum:
     READ_BYTES_MAX = 1 << 20
     KEPT_BYTES = 1 << 18             # the largest buffer that is kept when it is empty
     STACK_BYTES = 1024
-    PONG_CONTEXT_MAX = 16
 
 
 cdef int os_error() except -1:
@@ -79,11 +78,11 @@ def framed(Codec codec not None, message):
 
 
 cdef class Frames:
-    """Parses what a peer sends, in pieces of any size. `answers`: the PONGs to send for its PINGs."""
+    """Parses what a peer sends, in pieces of any size."""
 
     def __cinit__(self, uint64_t limit):
         buffer_init(&self.received, NULL, 0)
-        self.limit, self.answers = limit, b""
+        self.limit = limit
 
     def __dealloc__(self):
         buffer_free(&self.received)
@@ -98,6 +97,7 @@ cdef class Frames:
         PyObject_GetBuffer(data, &view, PyBUF_SIMPLE)
         try:
             checked(buffer_append(&self.received, <const char *> view.buf, view.len))
+            self.total_bytes += view.len
         finally:
             PyBuffer_Release(&view)
 
@@ -138,18 +138,8 @@ cdef class Frames:
             frame.start, frame.body, frame.size = self.at, p + head, length
             frame.is_command = flags & FLAG_COMMAND
             self.at += head + length
-            if frame.is_command and length >= 5 and memcmp(frame.body, b"\x04PING", 5) == 0:
-                self.pong(frame)
-            elif frame.is_command and length >= 5 and memcmp(frame.body, b"\x04PONG", 5) == 0:
-                continue
-            elif length or not flags & FLAG_MORE:            # an empty frame before it is REQ's delimiter
+            if length or not flags & FLAG_MORE:              # an empty frame before it is REQ's delimiter
                 return 1
-
-    cdef int pong(self, const Frame *frame) except -1:
-        """PING is followed by two bytes of TTL and a context, which the PONG echoes."""
-        cdef size_t size = min(frame.size - min(frame.size, <size_t> 7), <size_t> PONG_CONTEXT_MAX)
-        self.answers += bytes((FLAG_COMMAND, 5 + size)) + b"\x04PONG" + frame.body[7:7 + size]
-        return 0
 
     cdef int make_room(self, size_t size) except -1:
         """Makes room for `size` more bytes."""
@@ -185,6 +175,7 @@ cdef class Frames:
         if count < 0:
             os_error()                                       # BlockingIOError, InterruptedError among them
         self.received.size += count
+        self.total_bytes += count
         return count
 
     # ---------------------------------------------------------------- a client

@@ -8,6 +8,7 @@
     fast_calls.py  the calls that can run inline
     gate.py    the server's key, for encrypted connections
     peer.py    one connection: its session, its transaction, its requests
+    heartbeats.py  whether its client still lives
     placement.py whether its calls may run at this node
     sessions.py  the sessions that outlive connections
     receipts.py  ... and how their calls take effect once; receipt_store.py has the receipts of all protocols

@@ -23,6 +23,7 @@ from phantomdb.server.admission.client import Client
 from phantomdb.server.node import gate, unreadable
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.dispatcher import Dispatcher
+from phantomdb.server.node.heartbeats import Heartbeats
 
 if TYPE_CHECKING:
     import socket
@@ -48,6 +49,7 @@ class Peer(Sender):
         self.message_bytes_max = STRANGER_BYTES_MAX
         self._oversized: unreadable.Oversized | None = None  # the message that is being skipped
         self._is_greeted = False
+        self._heartbeats = Heartbeats(server, self, self._frames)
         # The mutex guards what is below, too.
         self._waiting: deque[Message] = deque()
         self.fast = FastAnswers(
@@ -98,13 +100,11 @@ class Peer(Sender):
             if greeting is None:
                 return
             self._greet(frames.mechanism_of(greeting))
+            self._heartbeats.are_known = frames.knows_heartbeats(greeting)
         while self._has_skipped():
             if self._take_frames():
                 break
             self._oversized = unreadable.Oversized(self._frames)
-        if self._frames.answers:
-            answers, self._frames.answers = self._frames.answers, b""
-            self.send_bytes(answers)
 
     def _take_frames(self) -> bool:
         """Handles the whole frames that have arrived. False: the next one is too large."""
@@ -119,13 +119,20 @@ class Peer(Sender):
             if self._handshake is not None:
                 is_command, body = self._decrypted(self._handshake, body)
             if is_command:
-                continue
-            if len(body) > self.message_bytes_max:
+                self._take_command(body)
+            elif len(body) > self.message_bytes_max:
                 self._called(unreadable.call_for(body, unreadable.too_large(len(body), self.message_bytes_max)), 0)
             elif self._handshake is None or not self._is_answered(body):
                 call = _call_of(body)
                 if not self._waits_inline(call, body):
                     self._called(call, len(body))
+
+    def _take_command(self, body: bytes) -> None:
+        """Raises CorruptionError. Other commands than these ask for nothing."""
+        if body.startswith(frames.PING):
+            self._heartbeats.answer(body)
+        elif body.startswith(frames.READY):
+            frames.check_properties(body[len(frames.READY) :], b"ROUTER")
 
     def _has_skipped(self) -> bool:
         """Whether no message that is too large is still arriving. Raises LimitExceeded if it is encrypted: its number
@@ -185,10 +192,13 @@ class Peer(Sender):
                 raise
             self._channel, self.fast.is_sealed = handshake.channel, True
             return True, b""
-        is_command, body = self._channel.opened(body)
-        if is_command and (answer := frames.answer_to(body)):
-            self._send_sealed(answer, is_command=True)
-        return is_command, body
+        return self._channel.opened(body)
+
+    def send_command(self, body: bytes) -> None:
+        if self._channel is None:
+            self.send_bytes(frames.command(body))
+        else:
+            self._send_sealed(body, is_command=True)
 
     def _send_sealed(self, body: bytes, *, is_command: bool = False) -> None:
         assert self._channel is not None
@@ -239,6 +249,7 @@ class Peer(Sender):
                 self._waiting_bytes += size
                 if self._waiting_bytes > WAITING_BYTES and not self.is_paused:
                     self._set_paused(True)
+                    self._heartbeats.set_timer()
                 return
             self.fast.is_busy = True
             self._begin(call)
@@ -398,6 +409,7 @@ class Peer(Sender):
             if is_busy:
                 self.calls.interrupt()
         self.dispatcher.take_thread()
+        self._heartbeats.close()
         self.connection.close()
         self.count_fast_calls()
         self.client.close()
