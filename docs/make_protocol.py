@@ -148,6 +148,20 @@ their arguments are PyMongo's, and their results [objects](protocol-values.md#va
 {methods("A collection has", calls.CollectionMethod)}
 {methods("The database, nil, has", calls.DatabaseMethod)}
 
+{table("Any frontend")}
+
+This calls a method of [an installed frontend](../internals/adding-a-frontend.md#clients-of-a-server),
+with the session's rights and in its transaction: `[5, "frontend", "redis", "execute", ["GET", "greeting"]]`.
+
+| frontend | methods | answer |
+|---|---|---|
+| a plug-in | `execute`, `__call__`, and those that it names in `remote_methods` | as above |
+| `sql`, `graphql` | `execute`, with the arguments of the call of that name | as of that call |
+| `document` | those of `documents`; a collection's follow its name, as in `item.find_one` | as of `documents` |
+
+A frontend that is missing, or a result that cannot be sent, gets `feature_not_supported`. Another method, or arguments
+that do not fit its signature, get `invalid_argument`.
+
 {table("Keys and values")}
 
 {table("Files")}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from phantomdb.client import loading, statements, upkeep
 from phantomdb.client.pool import Pool
@@ -17,7 +17,6 @@ from phantomdb.core.support.resource import Resource
 INSTEAD = {
     "options": "the options are set by the server's arguments; stats() has its figures",
     "queries": "sql(), graphql() and collection() ask the server's engine",
-    "frontend": "sql(), graphql(), subscribe() and documents are available; other frontends are in the server",
     "trace": "statements run in the server, which makes spans with `phantomdb serve --traces`",
     **dict.fromkeys(
         ("create_function", "create_aggregate", "remove_function"),
@@ -36,6 +35,12 @@ class QueryMethods(Api, Resource):
 
     sql, graphql = method(statements.sql), method(statements.graphql)
     executemany = method(statements.executemany)
+
+    def frontend(self, name: str) -> Any:
+        """The frontend `name` that is installed at the server, with the methods that it offers to clients."""
+        from phantomdb.client.frontends import RemoteFrontend
+
+        return RemoteFrontend(self._source, name)
 
     if not TYPE_CHECKING:  # else a type checker would accept any name
 

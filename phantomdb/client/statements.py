@@ -145,7 +145,11 @@ async def _executemany(connection: Connection, text: str, rows: Sequence[Paramet
         answer = Rows.of(await files.call_in_bulk(connection, "many", text, rows, True))
     except NotSendable as error:
         raise FeatureNotSupported(str(error)) from None
-    connection.notices = answer.notices
+    return await whole_result(connection, answer)
+
+
+async def whole_result(connection: Connection, answer: Rows) -> Result:
+    """The result of a call that cannot be repeated for its later pages."""
     connection.learn(answer)
     if answer.rows is None:
         return Result(tag=answer.tag, row_count=answer.row_count)

@@ -17,6 +17,7 @@ from msgspec.structs import astuple
 
 VERSION = 3  # of the protocol
 MESSAGE_BYTES_MAX = 256 << 20  # of a call
+VALUE_TAG = "VALUE"  # of the Rows whose one cell is what a frontend's method has returned
 
 Message = list[Any]  # a call or an answer as it is sent, beginning with the number of the call
 Wire = tuple[Any, ...]  # an answer without the number of its call: the status and the fields

@@ -214,6 +214,15 @@ SECTIONS: dict[str, list[Call]] = {
             may_write=True,
         ),
     ],
+    "Any frontend": [
+        Call(
+            "frontend",
+            {"name": str, "method": str, "arguments": list},
+            "`rows`: the method's result, or with the tag `VALUE` one row that has what else it returns",
+            optional={"named": dict[str, Any]},
+            may_write=True,
+        ),
+    ],
     "Keys and values": [
         *[
             Call("kv", {word: WORD, **arguments}, answer, optional=optional)

@@ -336,7 +336,7 @@ def test_a_session_begins_with_its_claims_and_the_stored_settings(db):
 
 
 def engine_members(db):
-    return [hasattr(db, name) for name in ("create_function", "register", "ingest", "options", "frontend")]
+    return [hasattr(db, name) for name in ("create_function", "register", "ingest", "options", "queries")]
 
 
 def threads_that_set(db):

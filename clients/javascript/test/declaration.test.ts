@@ -18,6 +18,7 @@ const ELSEWHERE = {
   isolation: "SET default_transaction_isolation does it for all connections",
   lend: "its sessions are borrowed ones from hello to their end",
   keep: "the same",
+  frontend: "this client has no method for the frontends of other packages",
   settings: "a transaction of this client has no feeds",
 };
 

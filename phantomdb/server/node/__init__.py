@@ -6,6 +6,7 @@
     dispatcher.py  where a request runs, whatever its protocol: inline in that thread, or in one of those
     changes.py, brief_waits.py, across_nodes.py   what an inline request may wait for: its commit, a row, other nodes
     fast_calls.py  the calls that can run inline
+    frontend_calls.py  the call that reaches any installed frontend
     gate.py    the server's key, for encrypted connections
     peer.py    one connection: its session, its transaction, its requests
     heartbeats.py  whether its client still lives

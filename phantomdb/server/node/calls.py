@@ -42,6 +42,7 @@ from phantomdb.core.values.outputs import document_rows
 from phantomdb.core.version import __version__
 from phantomdb.protocol.answers import (
     MESSAGE_BYTES_MAX,
+    VALUE_TAG,
     VERSION,
     Answer,
     Documents,
@@ -60,7 +61,7 @@ from phantomdb.protocol.types import type_to_wire
 from phantomdb.protocol.values import unpacked
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.cluster.request_term import Effects
-from phantomdb.server.node import routes, unreadable
+from phantomdb.server.node import frontend_calls, routes, unreadable
 from phantomdb.server.node.fast_calls import FastCalls, FastPeer
 from phantomdb.server.node.paging import paged
 from phantomdb.server.node.placement import Placement
@@ -659,6 +660,22 @@ class Calls(SessionCalls):
 
     def call_graphql(self, text: str, variables: Any = None, operation: str | None = None) -> Answer:
         return Done(self._frontend("graphql").execute(text, variables, operation).json)
+
+    def call_frontend(
+        self, name: str, method: str, arguments: list[object], named: dict[str, object] | None = None
+    ) -> Answer:
+        """Any value travels as Rows, which also tell the client what the method has left in the session."""
+        if (own := frontend_calls.own_call(name, method, arguments, named or {})) is not None:
+            checked(*own)
+            return self._by_name[own[0]](*own[1])
+        self._frontend("sql").notices.clear()
+        value = frontend_calls.call_method(self._frontend, name, method, arguments, named or {})
+        if isinstance(value, Result):
+            return self._answered(value)
+        frontend_calls.require_sendable(value)
+        answer = self._answered(Result(tag=VALUE_TAG))
+        answer.rows = [[value]]
+        return answer
 
     def call_documents(
         self, collection: str | None, method: str, arguments: list[object], named: dict[str, object]
