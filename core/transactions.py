@@ -116,10 +116,14 @@ class Transaction(KeyTransaction, TransactionMethods):
     def rollback(self) -> None:
         """Discards all writes and ends the transaction. In the rest of its block, the calls of the database raise
         TransactionClosed."""
+        self._release(False)
+
+    def _release(self, is_committed: bool) -> None:
+        """`is_committed`: a server has committed its core, and nothing else is left of a commit."""
         self.holder.rollback()
         self.term.locks.release_all(self.holder)
         session, self._session = self._session, None
-        self._leave(session)
+        self._leave(session, is_committed)
         self._use = None
 
     def _leave(self, session: Session | None, is_committed: bool = False) -> list[PutOff]:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core._ext.text import sql_text
+from phantomdb.core._ext.text.shapes import Shape
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.result import Result
 from phantomdb.core.support.bounded import Bounded
@@ -162,7 +163,7 @@ class FastCalls(FastQueries):
             prepared.known[key] = known
         elif len(general.text) <= TEXT_CHARACTERS_MAX and prepared.definition is not None:
             self._make_room()
-            known.constants, known.free, known.serves = list(general.constants), general.free, general.serves
+            known.shape = Shape(general.constants, general.free, general.serves)
             known.unnamed_of = partial(_unprepared, self._sql, prepared.definition)
             declared = UINT16.pack(len(prepared.declared)) + b"".join(map(UINT32.pack, prepared.declared))
             self.shapes[general.shape, declared, key] = known
@@ -186,7 +187,7 @@ class FastCalls(FastQueries):
         if not shortcut.places:
             self.texts[text] = known
         elif lifted is not None:
-            known.constants, known.free, known.serves = lifted[1], shortcut.places, general.serves if general else None
+            known.shape = Shape(lifted[1], shortcut.places, general.serves if general else None)
             self.shapes[lifted[0]] = known
             self.texts.pop(text, None)  # it has given up, and would hide its shape
 

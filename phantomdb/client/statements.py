@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any
 
 from phantomdb.client import files, given_files
@@ -17,9 +17,11 @@ from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.frontends.responses import GraphqlResponse, watched
 from phantomdb.core.query.result import Result, Row
+from phantomdb.core.values import Type
 from phantomdb.protocol.answers import Done, Rows, State
 from phantomdb.protocol.errors import NotSendable
 from phantomdb.protocol.types import type_of_wire
+from phantomdb.protocol.values import packed, unpacked
 
 Parameters = Sequence[object] | Mapping[str, object]
 _ROUTED = (list, tuple, dict)  # parameters that are sent as they are
@@ -83,10 +85,16 @@ def _described(connection: Connection, text: str, answer: Rows) -> Statement:
     """The columns that an answer has sent, which are kept if the server knows the text by a number."""
     cached = connection.statements.get(text)
     number = answer.statement if cached is None or answer.statement is not None else cached.number
-    statement = Statement(number or 0, tuple(answer.names or ()), tuple(map(type_of_wire, answer.types or ())))
+    statement = Statement(number or 0, tuple(answer.names or ()), _types_of(packed(answer.types)))
     if number is not None:
         connection.statements[text] = statement
     return statement
+
+
+@lru_cache(maxsize=256)
+def _types_of(columns: bytes) -> tuple[Type, ...]:
+    """Texts that differ in their values each come with the same columns."""
+    return tuple(map(type_of_wire, unpacked(columns) or ()))
 
 
 def _rest_of(connection: Connection, answer: Rows, number: int) -> Rest:
@@ -153,7 +161,7 @@ async def whole_result(connection: Connection, answer: Rows) -> Result:
     connection.learn(answer)
     if answer.rows is None:
         return Result(tag=answer.tag, row_count=answer.row_count)
-    names, types = tuple(answer.names or ()), tuple(map(type_of_wire, answer.types or ()))
+    names, types = tuple(answer.names or ()), _types_of(packed(answer.types))
     rest = None if answer.rest is None else _rest_of(connection, answer, answer.rest)
     source = RemoteRows(names, types, answer.rows, rest, None)
     await source.fetch_all(connection)

@@ -2,6 +2,7 @@
 cimport cython
 
 from phantomdb.core._ext.rows.result_fields cimport ResultFields
+from phantomdb.core._ext.text.shapes cimport Shape
 from phantomdb.core._ext.wire.field_reader cimport ValueReader
 from phantomdb.core._ext.wire.field_writer cimport RowWriter
 
@@ -23,9 +24,8 @@ cdef class Known:
     cdef bint are_in_order           # the places are 0, 1, 2 and so on
     cdef RowWriter writer
     cdef bytes head, tag
-    cdef public object source, finished, unnamed_of, serves
-    cdef public list constants
-    cdef public tuple free
+    cdef public object source, finished, unnamed_of
+    cdef public Shape shape
     cdef public str text
     cdef public ValueReader reader
     cdef public bint reader_needs_context
@@ -33,7 +33,7 @@ cdef class Known:
 @cython.final
 cdef class Request:
     cdef Known known
-    cdef list constants              # of the text of a Query
+    cdef list constants              # the free ones in the text of a Query
     cdef bytes bound                 # or else the values of Bind
     cdef bint is_simple, closes_portal
     cdef long long limit

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
 
+from phantomdb.core._ext.text.shapes import Shape
 from phantomdb.core._ext.wire.field_reader import ValueReader
 from phantomdb.core._ext.wire.field_writer import RowWriter
 from phantomdb.core.query.result import Result
@@ -22,12 +23,8 @@ class Known:
 
     source: object
     """The description that it was learned from, if it has had a Parse."""
-    constants: list[Any]
-    """If it is found by its shape: those of the text that it was learned from."""
-    free: tuple[int, ...]
-    """Which of them may have other values."""
-    serves: Callable[[list[Any]], bool] | None
-    """A further test of the constants of such a text."""
+    shape: Shape | None
+    """If it is found by the shape of its text."""
     unnamed_of: Callable[[str], object]
     """The unnamed statement for another text of that shape."""
     text: str

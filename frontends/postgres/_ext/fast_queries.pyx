@@ -171,23 +171,6 @@ cdef inline const char *end_for(const char *at, const char *end, char letter, Sp
     return <const char *> NULL if memcmp(at + start, portal.data, size) else stop
 
 
-cdef bint has_shape_of(list constants, Known known) except -1:
-    """Whether the constants are those that the statement was learned with; free ones need only have their classes,
-    and pass its test."""
-    cdef list learned = known.constants
-    cdef Py_ssize_t i, free = 0
-    if len(constants) != len(learned):
-        return False
-    for i in range(len(constants)):
-        if type(constants[i]) is not type(learned[i]):
-            return False
-        if free < len(known.free) and known.free[free] == i:
-            free += 1
-        elif constants[i] != learned[i] or (type(learned[i]) is not int and str(constants[i]) != str(learned[i])):
-            return False
-    return known.serves is None or known.serves(constants)
-
-
 cdef class FastQueries:
     def __init__(self, sql, dict portals not None, prepared_class, lift, convert, commit_after, send_part,
                  tuple refusals not None):
@@ -334,7 +317,7 @@ cdef class FastQueries:
                 return None
             shape, constants, rows = lifted
             known = self.shapes.get(shape)
-            if known is None or rows is not None or not has_shape_of(constants, known):
+            if known is None or rows is not None or (constants := known.shape.values_of(constants)) is None:
                 return None
         request = request_for(known, text, b"")
         request.constants, request.is_simple = constants, True
@@ -427,11 +410,11 @@ cdef class FastQueries:
         shape, constants, _ = lifted
         known = self.shapes.get(
             (shape, declared, bytes_of(bind.formats) + self.scope_key + bytes_of(bind.result_formats)))
-        if known is None or not has_shape_of(constants, known) or (
-                bind.count + len(known.free) != len(known.reader.fields)):
+        if known is None or (constants := known.shape.values_of(constants)) is None or (
+                bind.count + len(constants) != len(known.reader.fields)):
             return None
         request = request_for(known, text, PARSED_AND_BOUND)
-        further = [str(constants[place]).encode() for place in known.free]
+        further = [str(constant).encode() for constant in constants]
         request.bound = bytes_of(bind.values) + b"".join([len(value).to_bytes(4, "big") + value for value in further])
         request.unnamed = known.unnamed_of(text)
         return request
@@ -453,8 +436,8 @@ cdef class FastQueries:
                     values = self.convert((<object> known.reader).read_bound, request.bound)
                 else:
                     values = known.reader.read_bound(request.bound)
-            if request.is_simple or not known.are_in_order or len(values) != len(known.places):
-                values = [values[place] for place in known.places]
+                if not known.are_in_order or len(values) != len(known.places):
+                    values = [values[place] for place in known.places]
             if waits:
                 result = None
             elif known.is_change:

@@ -5,7 +5,7 @@
     workers.py the threads that run calls
     dispatcher.py  where a request runs, whatever its protocol: inline in that thread, or in one of those
     changes.py, brief_waits.py, across_nodes.py   what an inline request may wait for: its commit, a row, other nodes
-    fast_calls.py  the calls that can run inline
+    fast_calls.py  the calls that can run inline; statements.py has a connection's texts for them
     frontend_calls.py  the call that reaches any installed frontend
     gate.py    the server's key, for encrypted connections
     peer.py    one connection: its session, its transaction, its requests

@@ -38,7 +38,6 @@ from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import ISOLATIONS, TransactionKeyValue
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
-from phantomdb.core.values.outputs import document_rows
 from phantomdb.core.version import __version__
 from phantomdb.protocol.answers import (
     MESSAGE_BYTES_MAX,
@@ -69,6 +68,7 @@ from phantomdb.server.node.receipt_store import ReceiptStore
 from phantomdb.server.node.receipts import Receipts, require_identity
 from phantomdb.server.node.session_calls import SessionCalls
 from phantomdb.server.node.sessions import Holder
+from phantomdb.server.node.statements import Statements
 from phantomdb.server.node.streams import Stream, opened
 
 if TYPE_CHECKING:
@@ -83,8 +83,6 @@ if TYPE_CHECKING:
 PAGE_ROWS = 10_000  # in an answer; the rest waits for "next"
 STREAM_BYTES = 8 << 20  # of Arrow data in a page
 UPLOADED_CALL_BYTES_MAX = 2 << 30
-TEXTS_MAX = 1000  # statements that a connection may refer to by number
-TEXT_LENGTH_MAX = 1 << 14  # longer statements contain their values, and are not repeated
 _CHANGING = frozenset(call.name for call in CALLS if call.may_write)  # these must take effect only once
 _IN_BULK = ("many", "documents", "kv")  # these may be uploaded
 # All other calls are statements.
@@ -152,16 +150,13 @@ class Calls(SessionCalls):
         super().__init__(server.database, peer.client)
         self._server, self._peer = server, peer
         self._takes_arrow = False
-        self._takes_json_text = False
         self.placement = Placement(server.host, self._end_with_term, self._goes_on)
         self._admitted: Cancellation | None = None  # of the running call, once a node of a cluster has let it in
         self._cut_short: Cancellation | None = None  # of the last call that the end of its term has cancelled
         self._settings: dict[str, str] = {}  # of the session, as the client knows them
         self._has_told_others = False  # the client may take other settings for those of the open transaction
         self._first_settings: SettingsSnapshot | None = None  # those of a new session
-        self._texts: dict[str, int] = {}  # statements that the client may name by a number
-        self._by_number: list[str] = []
-        self._columns: dict[int, tuple[object, object]] = {}  # of their results, as the client knows them
+        self._statements = Statements()
         self._types: object = None  # of the last result whose columns were sent
         self._wire_types: list[list[object]] = []
         self._results: dict[int, Iterator[Any]] = {}  # unfetched pages, by number
@@ -171,7 +166,7 @@ class Calls(SessionCalls):
         self._identity: bytes | None = None  # of a session that another connection may resume
         self._window = 1
         self._is_fence_deferred = False  # hello has left it to the first call that may write
-        self.fast = FastCalls(self, peer, self.placement)
+        self.fast = FastCalls(self, peer, self.placement, self._statements)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")
         }
@@ -391,7 +386,7 @@ class Calls(SessionCalls):
         session.backend.connect(self.client.protocol, self.client.origin.address, lambda _: self._peer.hang_up())
         session.advisory_holder.on_loss = self._end_with_term
         self._takes_arrow = greeting.get("arrow") is True
-        self._takes_json_text = greeting.get("json_text") is True
+        self._statements.takes_json_text = greeting.get("json_text") is True
         self._first_settings, session.is_borrowed = session.settings.snapshot(), greeting.get("borrowed") is True
         self._configure(greeting.get("settings") or {})
         if (identity := greeting.get("session")) is not None:
@@ -501,38 +496,21 @@ class Calls(SessionCalls):
 
     def call_sql(self, text: str, parameters: Any = ()) -> Rows:
         result = self._frontend("sql").execute_stored(text, parameters)
-        number = self._texts.get(text)
-        if number is None and len(self._by_number) < TEXTS_MAX and len(text) <= TEXT_LENGTH_MAX:
-            number = self._texts[text] = len(self._by_number)
-            self._by_number.append(text)
-        if number is not None:
-            self._note_columns(number, parameters, result)
+        if (number := self._statements.number_of(text)) is not None:
+            self._statements.columns[number] = result.names, result.types
+        self.fast.learn(text, parameters, result)
         return self._answered(result, number)
 
     def call_run(self, number: int, parameters: Any) -> Answer:
         """Run an earlier statement again, by its number."""
-        if not 0 <= number < len(self._by_number):
+        texts, told = self._statements.texts, self._statements.columns
+        if not 0 <= number < len(texts):
             raise InvalidArgument(f"this connection has no statement {number}")
-        result = self._frontend("sql").execute_stored(self._by_number[number], parameters)
-        if self._columns.get(number) == (result.names, result.types):
-            self._learn(number, parameters, result)
-            return self._answered(result, has_columns=False)
-        answer = self._answered(result)
-        self._note_columns(number, parameters, result)
+        result = self._frontend("sql").execute_stored(texts[number], parameters)
+        self.fast.learn(texts[number], parameters, result)
+        answer = self._answered(result, has_columns=told.get(number) != (result.names, result.types))
+        told[number] = result.names, result.types
         return answer
-
-    def _note_columns(self, number: int, parameters: object, result: Result) -> None:
-        """Called when an answer sends the columns of a statement. Also registers the statement for the fast path."""
-        columns = result.names, result.types
-        if self._columns.get(number, columns) != columns:
-            self.fast.statements.pop(number, None)  # with other parameters it has other columns
-        self._columns[number] = columns
-        self._learn(number, parameters, result)
-
-    def _learn(self, number: int, parameters: object, result: Result) -> None:
-        """The fast path sends values as they are stored."""
-        if self._takes_json_text or document_rows(result.types) is None:
-            self.fast.learn(number, self._by_number[number], parameters)
 
     def call_many(self, text: str, rows: list[Any], has_result: bool = False) -> Answer:
         if has_result:
@@ -566,7 +544,7 @@ class Calls(SessionCalls):
         answer.taken_values, answer.transaction_settings = self.take_values(), self._transaction_settings()
         if not result.has_rows:
             return answer
-        if not self._takes_json_text:
+        if not self._statements.takes_json_text:
             result = result.with_documents()
         if self._takes_arrow and (arrow := result.streams(PAGE_ROWS, STREAM_BYTES)) is not None:
             answer.row_count, streams = arrow

@@ -1,7 +1,7 @@
 """The calls of the node protocol that can run inline (dispatcher.py).
 
-    a statement that has run before    as in PostgreSQL's protocol: docs/internals/queries.md
-    other calls                        a document by its _id, a key; the beginning and end of transactions
+    a statement that has run before    by its text, shape or number (statements.py): docs/internals/queries.md
+    other calls                        find_one and update_one by _id, a key; the beginning and end of transactions
 
 A call that may be slow, has to read a file or ends in an error gives up: its function returns None or raises one of
 AT_ONCE_ERRORS, and nothing has happened.
@@ -9,25 +9,31 @@ AT_ONCE_ERRORS, and nothing has happened.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from phantomdb.core._ext.rows.documents.rows import STALE
+from phantomdb.core._ext.rows.work_limit import limited
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.core.query.fast.statements import Prepared
 from phantomdb.core.storage.limits import KV_PREFIX
-from phantomdb.protocol.answers import Done, Message, Rows, Wire
+from phantomdb.protocol.answers import Done, Message, Wire
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import KeyTransaction
+    from phantomdb.core.transactions import Transaction
     from phantomdb.protocol._ext.fast_answers import FastAnswers
     from phantomdb.server.node.dispatcher import Dispatcher
     from phantomdb.server.node.placement import Placement
     from phantomdb.server.node.session_calls import SessionCalls
+    from phantomdb.server.node.statements import Known, Statements
 
 _CONTROL = frozenset(("BEGIN", "COMMIT", "ROLLBACK"))
+_NO_PARAMETERS: list[object] = []
+Ending = Callable[[bool], Wire]  # ends a transaction that has been committed or not, and gives the answer for the first
 _Outcome = Wire | bool | None  # True: the answer follows when the call's commit has an outcome
 
 
@@ -38,6 +44,7 @@ class FastPeer(Protocol):
     dispatcher: Dispatcher
 
     def commit(self, call: Message, transaction: KeyTransaction | TransactionCore, answer: Wire) -> bool: ...
+    def commit_open(self, call: Message, core: TransactionCore, end: Ending) -> bool: ...
 
 
 class FastCalls:
@@ -45,16 +52,16 @@ class FastCalls:
 
     _session: Session  # in which statements run
 
-    def __init__(self, calls: SessionCalls, peer: FastPeer, placement: Placement) -> None:
-        self._calls, self._peer, self._placement = calls, peer, placement
+    def __init__(self, calls: SessionCalls, peer: FastPeer, placement: Placement, statements: Statements) -> None:
+        self._calls, self._peer, self._placement, self._statements = calls, peer, placement, statements
         self._answers, self._dispatcher, self._store = peer.fast, peer.dispatcher, calls.database.store
         self._keys = KeySpace(self._store.engine, KV_PREFIX)
-        self.statements: dict[int, Prepared | str] = {}  # by their numbers; a text controls the transaction
-        self._texts: dict[int, str] = {}  # for current_query()
-        self._scope: object = None  # in which these were learned
+        self._controls: set[str] = set()  # the texts that have begun or ended a transaction
+        self._scope: object = None  # in which the statements were learned
         self._state = 0  # of the session
         self._is_inside = False  # it is in a transaction
         self._answers.calls = {
+            "sql": (self._sql, 1, 2),
             "run": (self._run, 2, 2),
             "documents": (self._documents, 4, 4),
             "kv": (self._key_value, 2, 3),
@@ -69,9 +76,7 @@ class FastCalls:
         """After a call, update the state that decides how the next may be answered."""
         calls, answers = self._calls, self._answers
         session, inner = calls.session, calls.inner
-        if self._scope is not session.scope:  # the same texts may now mean something else
-            self._scope = session.scope
-            self.statements.clear()
+        self._follow_scope(session)
         if isinstance(session.identity.role, str):  # the general path asks whether it may use keys and values
             answers.calls.pop("kv", None)
         self._state, answers.generation_checked = calls.state, calls.generation_checked
@@ -88,51 +93,76 @@ class FastCalls:
             and not (transaction and (transaction.is_holding or calls.has_lost_transaction))
         )  # the statements of one that holds may wait for locks
 
-    def learn(self, number: int, text: str, parameters: object) -> None:
-        """Called when a statement has run. A run with such parameters may then be inline, and has the same columns."""
-        prepared: Prepared | None = self._calls.sql.cached(text, parameters) if type(parameters) is list else None
-        if prepared is not None and prepared.may_run_inline:
-            self.statements[number], self._texts[number] = prepared, text
-        elif text in _CONTROL:
-            self.statements[number] = text
+    def _follow_scope(self, session: Session) -> None:
+        if self._scope is not session.scope:  # the same texts may now mean something else
+            self._scope = session.scope
+            self._statements.forget()
+
+    def learn(self, text: str, parameters: object, result: Result) -> None:
+        """Called when a statement has run. A run with such parameters or constants may then be inline."""
+        if result.tag in _CONTROL and text.upper() == result.tag:
+            self._controls.add(text)
+        else:
+            self._follow_scope(self._calls.session)  # pipelined calls have no after_call() between them
+            self._statements.learn(self._calls.sql, text, parameters, result)
 
     def is_brief(self, call: Message) -> bool:
         """Whether the call reads or changes rows, and may run inline."""
+        statements = self._statements
         match call:
-            case [_, "run", int(number), _]:
-                return isinstance(self.statements.get(number), Prepared)
+            case [_, "run", int(number), parameters] if 0 <= number < len(statements.texts):
+                return statements.find(statements.texts[number], parameters) is not None
+            case [_, "sql", str(text)] | [_, "sql", str(text), _]:
+                return statements.find(text, call[3] if len(call) > 3 else _NO_PARAMETERS) is not None
             case [_, "documents", _, "find_one", *_] | [_, "kv", "get" | "put" | "delete", *_]:
                 return not self._is_inside
         return False
 
     # ---------------------------------------------------------------- the calls; each takes its number first
 
+    def _sql(self, number: int, text: object, parameters: object = _NO_PARAMETERS) -> _Outcome:
+        return self._execute([number, "sql", text, parameters], text, None) if type(text) is str else None
+
     def _run(self, number: int, statement: object, parameters: object) -> _Outcome:
-        if type(statement) is not int or type(parameters) is not list:
+        if type(statement) is not int or not 0 <= statement < len(texts := self._statements.texts):
             return None
-        if (prepared := self.statements.get(statement)) is None:
+        return self._execute([number, "run", statement, parameters], texts[statement], statement)
+
+    def _execute(self, call: Message, text: str, statement: int | None) -> _Outcome:
+        """`statement`: the number by which the call has named the text."""
+        if (found := self._statements.find(text, call[3])) is None:
+            return self._control(call, text) if text in self._controls and call[3] == [] else None
+        (known, values), session = found, self._session
+        session.backend.query_text = text
+        if known.is_read or self._is_inside:
+            result = known.prepared.run_inline(session, values)
+            return None if result is None else self._answer(known, result, text, statement)
+        if (receipts := self._calls.receipts) is not None and receipts.has(call[0]):
             return None
-        if isinstance(prepared, str):
-            return self._control(prepared)
-        calls, direct = self._calls, prepared.direct
-        self._session.backend.query_text = self._texts[statement]
-        if self._is_inside or (direct is not None and direct.apply is None):
-            result = prepared.run_inline(self._session, parameters)
-            return None if result is None else self._answer(result)
-        if calls.receipts is not None and calls.receipts.has(number):
-            return None
-        result, transaction = self._dispatcher.run_change(prepared.run_inline, self._session, parameters)
+        result, transaction = self._dispatcher.run_change(known.prepared.run_inline, session, values)
         if result is None:
             return None
         if transaction is not None:
-            return self._peer.commit([number, "run", statement, parameters], transaction, self._answer(result)) or None
-        if direct is not None and (self._store.is_sharded or self._store.term.is_remote):
+            return self._peer.commit(call, transaction, self._answer(known, result, text, statement)) or None
+        if known.prepared.direct is not None and (self._store.is_sharded or self._store.term.is_remote):
             return None  # it has found nothing to write, but the leader of its rows may know better
-        return self._answer(result)
+        return self._answer(known, result, text, statement)
 
-    def _answer(self, result: Result) -> Wire:
-        rows = result.fetchall() if result.has_rows else None
-        answer = "rows", None, None, rows, result.tag, result.row_count, None, (), self._state, None  # as Rows.wire()
+    def _answer(self, known: Known, result: Result, text: str, statement: int | None) -> Wire:
+        """As Rows.wire(). A text gets its number and its columns; a number the columns only if they are new."""
+        if result.types is not known.stored_types:
+            known.describe(result, self._statements.takes_json_text)
+        rows = (
+            None if known.names is None else (result.with_documents() if known.gives_documents else result).fetchall()
+        )
+        told, number = self._statements.columns, None
+        has_columns = statement is None
+        if has_columns:
+            statement = number = self._statements.number_of(text)
+        if statement is not None and told.setdefault(statement, known.columns) != known.columns:
+            told[statement], has_columns = None, True  # its commit may yet fail, and the client then not get them
+        names, types = (known.names, known.types) if has_columns else (None, None)
+        answer = "rows", names, types, rows, result.tag, result.row_count, None, (), self._state, number
         if self._session.sequence_values and (taken := self._calls.take_values()):
             return *answer, None, taken
         return answer
@@ -160,55 +190,72 @@ class FastCalls:
             keys.put(key, written)
         return self._peer.commit(call, core, (Done.status, None)) or None
 
-    def _control(self, text: str) -> Wire | None:
-        """BEGIN, and the end of a transaction that has changed nothing."""
-        session = self._calls.session
+    def _control(self, call: Message, text: str) -> _Outcome:
+        """BEGIN, COMMIT and ROLLBACK."""
+        session, word = self._calls.session, text.upper()
         state = session.transaction_state
         if (
             self._calls.inner is not None
             or state.is_failed
             or state.after_commit
-            or (state.rows is None) != (text == "BEGIN")
-            or (state.rows is not None and not _may_end_inline(state.rows.transaction))
+            or (state.rows is None) != (word == "BEGIN")
+            or (word == "COMMIT" and session.commit_leaves_state)  # the answer would have to tell
         ):
             return None
+        if state.rows is not None and not _may_end_inline(transaction := state.rows.transaction):
+            return self._commit_writes(call, transaction, partial(self._end_block, call)) if word == "COMMIT" else None
         self._calls.client.set_in_transaction(True)  # if it raises, the general path refuses BEGIN
         try:
-            result = self._calls.sql.execute(text)
+            self._calls.sql.execute_stored(text)
         except BaseException:
-            if text == "BEGIN" and session.in_transaction:
+            if word == "BEGIN" and session.in_transaction:
                 session.rollback()
             raise
-        if text == "BEGIN":  # it changes nothing else
+        if word == "BEGIN":  # it changes nothing else
             self._is_inside, self._state = True, self._calls.state
         else:
             self.after_call()
-        return Rows(
-            None,
-            None,
-            None,
-            result.tag,
-            result.row_count,
-            notices=list(map(str, self._calls.sql.notices)),
-            state=self._state,
-        ).wire()
+        return self._controlled(call, word, list(map(str, self._calls.sql.notices)))
 
-    def _documents(
-        self, _number: object, collection: object, method: str, arguments: list[object], named: dict[str, object]
-    ) -> Wire | None:
-        cached = self._calls.collections.get(collection) if type(collection) is str else None
+    def _controlled(self, call: Message, tag: str, notices: list[str]) -> Wire:
+        number = self._statements.number_of(call[2]) if call[1] == "sql" else None
+        return "rows", None, None, None, tag, -1, None, notices, self._state, number
+
+    def _commit_writes(self, call: Message, transaction: KeyTransaction, end: Ending) -> _Outcome:
+        """Begins the commit of the open transaction, which keeps its locks until the disk has it."""
+        session, core, receipts = self._session, transaction.core, self._calls.receipts
         if (
-            self._is_inside
-            or method != "find_one"
-            or cached is None
-            or named
-            or type(arguments) is not list
-            or len(arguments) != 1
-            or (type(arguments[0]) is not dict)
+            not (core.write_count and session.ends_at_once and transaction.holder.ends_without_request)
+            or self._store.is_sharded
+            or self._store.term.is_remote
+            or (receipts is not None and receipts.has(call[0]))
         ):
             return None
-        document = cached._runner.find_by_id(arguments[0])
-        return None if document is STALE else (Done.status, document)
+        if receipts is not None:  # without an answer, as from a thread: a client asks for the outcome of a commit
+            receipts.add(call[0], transaction, cast("Wire", None))
+        return self._peer.commit_open(call, core, end) or None
+
+    def _end_block(self, call: Message, is_committed: bool) -> Wire:
+        self._session.rollback(counts_as="commit" if is_committed else "rollback")
+        self.after_call()
+        return self._controlled(call, "COMMIT", [])
+
+    def _documents(self, number: int, collection: object, method: object, arguments: object, named: object) -> _Outcome:
+        cached = self._calls.collections.get(collection) if type(collection) is str else None
+        if self._is_inside or cached is None or named or type(arguments) is not list:
+            return None
+        if method == "find_one" and len(arguments) == 1 and type(arguments[0]) is dict:
+            document = cached._runner.find_by_id(arguments[0])
+            return None if document is STALE else (Done.status, document)
+        if method != "update_one" or len(arguments) != 2 or self._store.is_sharded or self._store.term.is_remote:
+            return None
+        if self._calls.receipts is not None and self._calls.receipts.has(number):
+            return None
+        result, transaction = self._dispatcher.run_change(limited, _update_by_id, cached, self._session, *arguments)
+        if result is None or transaction is None:
+            return None if result is None else (Done.status, result)
+        call = [number, "documents", collection, method, arguments, {}]
+        return self._peer.commit(call, transaction, (Done.status, result)) or None
 
     def _begin(
         self, _number: object, isolation: str = "serializable", turn: int | None = None, holds: bool = False
@@ -223,11 +270,18 @@ class FastCalls:
         self._session = self._dispatcher.session = inner or self._session
         return Done.status, answer.value
 
-    def _commit(self, _number: object) -> Wire | None:
-        """Commits only a transaction that has changed nothing, and has no code to run afterwards."""
-        if not _may_end_inline(self._calls.transaction) or self._session.transaction_state.after_commit:
+    def _commit(self, number: int) -> _Outcome:
+        """Commits only a transaction that has no code to run afterwards."""
+        if (transaction := self._calls.transaction) is None or self._session.transaction_state.after_commit:
             return None
-        return self._ended(self._calls.call_commit())
+        if _may_end_inline(transaction):
+            return self._ended(self._calls.call_commit())
+        return self._commit_writes([number, "commit"], transaction, partial(self._end_transaction, transaction))
+
+    def _end_transaction(self, transaction: Transaction, is_committed: bool) -> Wire:
+        self._calls.transaction = None
+        transaction._release(is_committed)
+        return self._ended(Done(transaction.commit_timestamp))
 
     def _rollback(self, _number: object) -> Wire | None:
         return self._ended(self._calls.call_rollback()) if _may_end_inline(self._calls.transaction) else None
@@ -247,6 +301,19 @@ class FastCalls:
         self._calls.client.set_in_transaction(is_inside)
         self._session = self._dispatcher.session = self._calls.session
         return Done.status, answer.value
+
+
+def _update_by_id(collection: Any, session: Session, filter_: object, update: object) -> object:
+    """The fast path of Collection.update_one() alone. None: nothing has happened."""
+    from pymongo.results import UpdateResult
+
+    from phantomdb.frontends.document.updates.compiler import fast_update
+
+    if (fast := collection._runner.fast) is None or (change := fast_update(update)) is None:
+        return None
+    if (counts := fast.change_by_id(session, filter_, change.apply_plain)) is None:
+        return None
+    return UpdateResult({"n": counts[0], "nModified": counts[1], "ok": 1.0, "updatedExisting": counts[0] > 0}, True)
 
 
 def _may_end_inline(transaction: KeyTransaction | None) -> bool:

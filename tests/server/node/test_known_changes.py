@@ -297,9 +297,7 @@ def test_what_is_on_the_disk_is_read_by_threads(monkeypatch: pytest.MonkeyPatch)
         node.close()
 
 
-def test_transactions_that_read_take_no_thread(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Those that write take one for their end."""
-
+def test_short_transactions_take_no_thread(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     def read() -> Any:
         with db.transaction() as txn:
             return txn.sql("SELECT n FROM item WHERE id = ?", [0]).fetchall()
@@ -320,13 +318,13 @@ def test_transactions_that_read_take_no_thread(db: Any, monkeypatch: pytest.Monk
     calls: list[str] = []
     run = Calls.run
     monkeypatch.setattr(Calls, "run", lambda self, name, *more: calls.append(name) or run(self, name, *more))
-    for work, expected, left in ((read, 0, []), (change, None, ["commit"] * 3), (by_text, 5, [])):
+    for work, expected in ((read, 0), (change, None), (by_text, 5)):
         for _ in range(2):
             work()
         calls.clear()
         for number in range(3, 6):
             assert work() == [(number if expected is None else expected,)]
-        assert calls == left
+        assert calls == []
 
 
 def test_a_failed_transaction_undoes_its_fast_and_threaded_writes(db: Any) -> None:
