@@ -362,7 +362,7 @@ def test_requests_are_logged_and_counted_without_secrets(
         client.read()
     assert code_of(client.insert, "item", "a secret") != "ok"
     until(lambda: server.figure("requests_total", **labels) == before + 3 * kind.requests_per_read + 1)
-    timed = 2 if kind.protocol == "postgres" else 4  # a repeated read needs no thread there, and is only counted
+    timed = 2 if kind.protocol in ("postgres", "phantomdb") else 4  # a repeated read needs no thread, and is not timed
     assert server.figure("request_seconds_count", **({"route": "/sql"} if kind is Http else labels)) >= timed
     lines = [vars(record)["facts"] for record in caplog.records if hasattr(record, "facts")]
     own = [line for line in lines if line.get("protocol", "http") == kind.protocol and line["caller"] == "reader"]
