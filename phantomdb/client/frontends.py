@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any
 
 from phantomdb.client import statements
 from phantomdb.client.connection import Connection
@@ -30,19 +29,19 @@ class RemoteFrontend:
             raise EmbeddedOnly(f"this frontend is for the process that has the database open; here, use {_OWN[name]}")
         self._source, self._name = source, name
 
-    def __getattr__(self, method: str) -> Callable[..., Any]:
+    def __getattr__(self, method: str) -> Callable[..., object]:
         if method.startswith("_"):
             raise AttributeError(method)
         return partial(self._run, method)
 
-    def __call__(self, /, *arguments: object, **named: object) -> Any:
+    def __call__(self, /, *arguments: object, **named: object) -> object:
         return self._run("__call__", *arguments, **named)
 
-    def _run(self, method: str, /, *arguments: object, **named: object) -> Any:
+    def _run(self, method: str, /, *arguments: object, **named: object) -> object:
         return self._source.run(_call, self._name, method, arguments, named)
 
 
-async def _call(connection: Connection, *call: object) -> Any:
+async def _call(connection: Connection, *call: object) -> object:
     try:
         answer = Rows.of(await connection.call("frontend", *call))
     except NotSendable as error:
@@ -50,5 +49,5 @@ async def _call(connection: Connection, *call: object) -> Any:
     if answer.tag != VALUE_TAG:
         return await statements.whole_result(connection, answer)
     connection.learn(answer)
-    rows: Any = answer.rows
-    return rows[0][0]
+    assert isinstance(answer.rows, list)
+    return answer.rows[0][0]

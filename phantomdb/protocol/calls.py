@@ -219,7 +219,7 @@ SECTIONS: dict[str, list[Call]] = {
             "frontend",
             {"name": str, "method": str, "arguments": list},
             "`rows`: the method's result, or with the tag `VALUE` one row that has what else it returns",
-            optional={"named": dict[str, Any]},
+            optional={"named": dict[str, object]},
             may_write=True,
         ),
     ],

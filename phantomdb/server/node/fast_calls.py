@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol, cast
+from typing import TYPE_CHECKING, Protocol, cast
 
 from phantomdb.core._ext.rows.documents.rows import STALE
 from phantomdb.core._ext.rows.work_limit import limited
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.core.transactions import Transaction
+    from phantomdb.frontends.document.collection import Collection
     from phantomdb.protocol._ext.fast_answers import FastAnswers
     from phantomdb.server.node.dispatcher import Dispatcher
     from phantomdb.server.node.placement import Placement
@@ -303,7 +304,7 @@ class FastCalls:
         return Done.status, answer.value
 
 
-def _update_by_id(collection: Any, session: Session, filter_: object, update: object) -> object:
+def _update_by_id(collection: Collection, session: Session, filter_: dict[str, object], update: object) -> object:
     """The fast path of Collection.update_one() alone. None: nothing has happened."""
     from pymongo.results import UpdateResult
 

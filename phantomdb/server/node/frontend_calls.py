@@ -11,7 +11,6 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable
 from functools import cache
-from typing import Any
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import FeatureNotSupported
@@ -37,8 +36,8 @@ def own_call(name: str, method: str, arguments: list[object], named: Named) -> t
 
 
 def call_method(
-    interface_of: Callable[[str], Any], name: str, method: str, arguments: list[object], named: Named
-) -> Any:
+    interface_of: Callable[[str], object], name: str, method: str, arguments: list[object], named: Named
+) -> object:
     """Raises FeatureNotSupported, InvalidArgument and the errors of the frontend."""
     offered, interface = _offered(name), interface_of(name)
     if method not in offered or not callable(function := getattr(interface, method, None)):

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, cast
 
 from phantomdb.core._ext.text.shapes import Shape
 from phantomdb.core._ext.text.sql_text import lift
@@ -20,6 +20,7 @@ from phantomdb.protocol.types import type_to_wire
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.statements import Prepared
     from phantomdb.core.query.result import Result
+    from phantomdb.frontends.sql.frontend import SqlSession
 
 TEXTS_MAX = 1000  # that a connection may refer to by number; and that it runs inline
 TEXT_LENGTH_MAX = 1 << 14  # longer statements contain their values, and are not repeated
@@ -31,7 +32,7 @@ class Known:
 
     __slots__ = ("columns", "gives_documents", "is_read", "names", "prepared", "stored_types", "types", "values_of")
 
-    def __init__(self, prepared: Prepared, values_of: Callable[[Any], list[Any] | None] | None) -> None:
+    def __init__(self, prepared: Prepared, values_of: Callable[..., list[object] | None] | None) -> None:
         self.prepared, self.values_of = prepared, values_of
         self.is_read = prepared.direct is not None and prepared.direct.apply is None  # it has nothing to commit
         self.stored_types: object = None  # of its last result
@@ -64,7 +65,7 @@ class Statements:
             self.texts.append(text)
         return number
 
-    def find(self, text: str, parameters: Any) -> tuple[Known, Sequence[object]] | None:
+    def find(self, text: str, parameters: object) -> tuple[Known, Sequence[object]] | None:
         """Returns the statement for a call, and its values."""
         if parameters == {}:
             parameters = []
@@ -78,7 +79,7 @@ class Statements:
         values = parameters if known.values_of is None else known.values_of(parameters)
         return (known, values) if type(values) is list else None
 
-    def learn(self, sql: Any, text: str, parameters: object, result: Result) -> None:
+    def learn(self, sql: SqlSession, text: str, parameters: object, result: Result) -> None:
         """Called when a text has run in a thread of the SQL session `sql`."""
         if len(text) > TEXT_LENGTH_MAX or not isinstance(parameters, list | tuple | dict):
             return
@@ -93,7 +94,9 @@ class Statements:
             if (order := sql._orders.get(text)) is None:
                 return
             values_of = partial(_in_order, order.keys, type(parameters), len(parameters))
-            prepared = None if (values := values_of(parameters)) is None else sql.cached(order, values)
+            prepared = (
+                None if (values := values_of(parameters)) is None else sql.cached(cast("str", order), values)
+            )  # its key
         if prepared is None or not prepared.may_run_inline:
             return
         if not self.takes_json_text and prepared.effects.may_write and document_rows(result.types) is not None:
@@ -108,10 +111,10 @@ class Statements:
         self._by_shape.clear()
 
 
-def _in_order(keys: Sequence[int | str], kind: object, count: int, parameters: Any) -> list[object] | None:
+def _in_order(keys: Sequence[int | str], kind: object, count: int, parameters: object) -> list[object] | None:
     """The values of $1, $2, ... of a plan, for parameters that are named, or used in another order."""
-    is_alike = type(parameters) is kind and len(parameters) == count
+    given = cast("dict[int | str, object]", parameters)  # or a list
     try:
-        return [parameters[key] for key in keys] if is_alike else None
+        return [given[key] for key in keys] if type(given) is kind and len(given) == count else None
     except (LookupError, TypeError):
         return None
