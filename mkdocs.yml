@@ -131,11 +131,13 @@ nav:
       - Design:
           - internals/architecture.md
           - internals/queries.md
+          - internals/requests.md
           - internals/executors.md
           - internals/changes.md
           - internals/tables.md
           - internals/routines.md
           - internals/document-frontend.md
+          - internals/graphql-frontend.md
           - internals/kernels.md
           - internals/workers.md
           - internals/consensus.md

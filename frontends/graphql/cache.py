@@ -48,37 +48,32 @@ class CachedSchema:
 
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
-        self._forget_documents()
+        self.forget_documents()
 
-    def make_room(self) -> None:
-        """The number of documents is no bound for their memory: a client chooses how large they are."""
-        if self.schema.cached_bytes > CACHED_BYTES:
-            self._forget_documents()
-
-    def _forget_documents(self) -> None:
+    def forget_documents(self) -> None:
         self.schema.cached_bytes = 0
-        self._texts: Bounded[str, dict[str, Operation]] = Bounded(CACHED_TEXTS)
+        self.documents: Bounded[str, dict[str, Operation]] = Bounded(CACHED_TEXTS)
         self._lifter = DocumentLifter(self.schema)
         # the requests of lifted queries without variables, by text and name of the operation
         self.requests: Bounded[tuple[str, str | None], tuple[Operation, Request]] = Bounded(CACHED_TEXTS)
 
     def operations(self, text: str) -> dict[str, Operation]:
         """Raises RequestError if the text is no valid document."""
-        parsed = self._texts.get(text)
+        parsed = self.documents.get(text)
         if parsed is None:
             parsed = read_operations(self.schema, text)
             if len(text) <= CACHED_CHARACTERS:
-                self._texts.put(text, parsed)
+                self.documents.put(text, parsed)
         return parsed
 
     def lifted(self, text: str) -> LiftedDocument | None:
         """The operations of all documents that differ only in their values; None: the text has to be parsed as it
         is."""
-        return None if text in self._texts else self._lifter.lift(text)
+        return None if text in self.documents else self._lifter.lift(text)
 
     def parsed(self, text: str) -> LiftedDocument | None:
         """The operations of a text, if they are to be had without parsing."""
-        operations = self._texts.get(text)
+        operations = self.documents.get(text)
         return self._lifter.lift(text, may_parse=False) if operations is None else LiftedDocument(operations, {})
 
     def read_any(self, path: tuple[str, ...]) -> None:
@@ -108,10 +103,13 @@ class GraphqlCache(Inherited):
         audience = _audience(session, limits)
         if session.transaction_state.rows is not None:
             session.transaction_state.renew_for_read(session.transaction_state.rows)
-            return self._schema_for(session.permanent_catalog(), audience, session.transaction_state.rows)
-        cached = self._committed.get(audience)
-        if cached is None or is_new or cached.schema.has_collections:
+            cached = self._schema_for(session.permanent_catalog(), audience, session.transaction_state.rows)
+        elif (known := self._committed.get(audience)) is None or is_new or known.schema.has_collections:
             cached = self._committed.put(audience, self._schema_for(session.permanent_catalog(), audience, None))
+        else:
+            cached = known
+        if cached.schema.cached_bytes > CACHED_BYTES:  # a client chooses how large its documents are
+            cached.forget_documents()
         return cached
 
     def latest(self, session: Session, limits: Limits) -> CachedSchema | None:
@@ -123,14 +121,8 @@ class GraphqlCache(Inherited):
         with self._mutex:
             fields = self._fields.version(catalog)
             if rows is not None and rows.transaction.core.write_count:
-                fields = (
-                    fields,
-                    tuple(
-                        self._fields.of(table, rows.unguarded).version
-                        for table in catalog.objects.values()
-                        if isinstance(table, Table) and table.is_flexible
-                    ),
-                )
+                written = [self._fields.of(one, rows.unguarded).version for one in self._fields.collections(catalog)]
+                fields = fields, tuple(written)
             key = audience, fields
             cached = self._schemas.get(key)
             if cached is None:
@@ -199,12 +191,13 @@ class GraphqlCache(Inherited):
 
 
 def _audience(session: Session, limits: Limits) -> Audience:
-    schemas = session.identity.exposed_schemas
+    identity, settings = session.identity, session.settings
+    schemas = identity.exposed_schemas
     if RUN.get(None) is not None:  # the text is not the user's, but that of a field's code
         schemas = None
-    elif schemas is None and (setting := session.settings.values.get(SCHEMAS)):
+    elif schemas is None and (setting := settings.values.get(SCHEMAS)):
         schemas = _schemas_in(setting)
-    return Audience(session.name, session.identity.role, session.search_path, limits, schemas, session.engine.functions)
+    return Audience(session.name, identity.role, settings.search_path, limits, schemas, session.engine.functions)
 
 
 @lru_cache(maxsize=64)

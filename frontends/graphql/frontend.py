@@ -10,7 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
+from itertools import starmap
+from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
 import msgspec
 from graphql import GraphQLError, GraphQLFormattedError
@@ -31,7 +32,6 @@ from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.tables.subscription import Subscription
-from phantomdb.core.values.parameters import own_values
 from phantomdb.frontends.graphql.brief import (
     RESPONSE_BYTES_MAX,
     TEXT_CHARACTERS_MAX,
@@ -39,6 +39,7 @@ from phantomdb.frontends.graphql.brief import (
     read_directly,
 )
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
+from phantomdb.frontends.graphql.coercion import own_inputs
 from phantomdb.frontends.graphql.errors import (
     BAD_USER_INPUT,
     MUTATION_REFUSED,
@@ -52,7 +53,7 @@ from phantomdb.frontends.graphql.fields.resolvers import RUN, CompiledResolver
 from phantomdb.frontends.graphql.lifting import with_locations
 from phantomdb.frontends.graphql.limits import LIMITS, Limits, narrowed, stricter
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
-from phantomdb.frontends.graphql.planning.compiler import CompiledField, Run
+from phantomdb.frontends.graphql.planning.compiler import Run
 from phantomdb.frontends.graphql.schema.additions import derives
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
@@ -180,6 +181,10 @@ class GraphqlSession:
         else:
             self._limits = limits
 
+    def reset(self) -> None:
+        """Returns to the limits and the stored operations of the database, for PooledSession.reset()."""
+        self._limits = self._stored = None
+
     def restrict(self, limits: Limits) -> None:
         """Gives this session a server's limits. Those that the program has set for the database still hold."""
         self._limits = limits if self._cache.limits is None else stricter(limits, self._cache.limits)
@@ -273,16 +278,16 @@ class GraphqlSession:
     ) -> GraphqlResult | None:
         """Answers a brief query (brief.py) outside a transaction, without parsing, compiling or waiting. It must have
         run before. None: nothing has happened, and the request is for begin()."""
-        fields = self.session.engine.fields
-        if (cached := self._cache.latest(self.session, self.limits)) is None:
+        fields, limits = self.session.engine.fields, self.limits
+        if (cached := self._cache.latest(self.session, limits)) is None:
             return None
         try:
-            document = self._cache.text_of(text, extensions, self.limits, self.stored, may_parse=False)
+            document = self._cache.text_of(text, extensions, limits, self.stored, may_parse=False)
             if (known := _known_query(cached, document, variables or {}, operation_name)) is None:
                 return None
             operation, request = known
             collections, counter = request.compiled.collections, operation.counter
-            if collections is None or counter is None or not all(fields.are_current(*one) for one in collections):
+            if collections is None or counter is None or not all(starmap(fields.are_current, collections)):
                 return None
             began_s = counter.start_clock()
             if isinstance(values := limited(self._read_directly, cached, request), str):
@@ -293,7 +298,7 @@ class GraphqlSession:
         if errors:
             return None
         counter.note(self.session, began_s, 0)
-        return GraphqlResult(b'{"data":' + data + b"}")
+        return GraphqlResult(b'{"data":%b}' % data)
 
     def hash_slot_of(
         self,
@@ -312,8 +317,9 @@ class GraphqlSession:
             return None
         try:
             document = self._cache.text_of(text, extensions, self.limits, self.stored, may_parse=False)
-            request = _known_mutation(cached, document, variables or {}, operation_name)
-            return request and hash_slot_of(self.session, request, cached.schema.catalog, engine.shared(FunctionBodies))
+            if (request := _known_mutation(cached, document, variables or {}, operation_name)) is None:
+                return None
+            return hash_slot_of(self.session, request, cached.schema.catalog, engine.shared(FunctionBodies))
         except (GraphQLError, PhantomError, RecursionError):  # its run reports it
             return None
 
@@ -326,29 +332,30 @@ class GraphqlSession:
         may_change: bool,
     ) -> GraphqlResult | GraphqlSubscription:
         given: object = variables  # a client of the protocol may send anything
-        if given and not isinstance(given, Mapping):
+        if given and type(given) is not dict and not isinstance(given, Mapping):
             return _refused(f"The variables must be a map by name, not {type(given).__name__}.", BAD_USER_INPUT)
-        is_new, cached = False, None
+        is_new, cached, variables = False, None, variables or {}
         while True:
             try:
-                variables = cast("Mapping[str, Any]", own_values(variables)) if variables else variables
-                cached = self._cache.of(self.session, self.limits, is_new=is_new)
-                cached.make_room()
-                if text is not None and RUN.get(None) is not None:  # from a field's code, so it need not be stored
-                    document = text
+                limits = self.limits
+                cached = self._cache.of(self.session, limits, is_new=is_new)
+                if text is not None and (not (extensions or limits.persisted_only) or RUN.get(None) is not None):
+                    document = text  # that of a field's code need not be stored
                 else:
-                    document = self._cache.text_of(text, extensions, self.limits, self.stored)
-                lifted = _lift(cached, document, variables or {}, operation_name) if self._lifts else None
-                if lifted is not None and (may_change or not lifted[0].is_mutation):
-                    return _with_locations(self._run(cached, *lifted), document)
-                operation = select_operation(cached.operations(document), operation_name)
+                    document = self._cache.text_of(text, extensions, limits, self.stored)
+                if (operations := cached.documents.get(document)) is None:
+                    lifted = _lift(cached, document, variables, operation_name) if self._lifts else None
+                    if lifted is not None and (may_change or not lifted[0].is_mutation):
+                        return self._run(cached, *lifted, document)
+                    operations = cached.operations(document)
+                operation = select_operation(operations, operation_name)
                 if operation.introspects and not is_new:  # it may read no row, and so never notice
                     raise StalePlan
                 if operation.is_subscription:
-                    return self._subscribe(document, operation_name, variables or {})
+                    return self._subscribe(document, operation_name, own_inputs(variables))
                 if operation.is_mutation and not may_change:
                     return _refused("A mutation cannot be sent this way.", MUTATION_REFUSED)
-                return self._run(cached, operation, operation.request(variables or {}))
+                return self._run(cached, operation, operation.request(variables))
             except StalePlan:
                 is_new = True
             except FieldMismatch as error:
@@ -397,12 +404,16 @@ class GraphqlSession:
             )
         return subscription.list_as(own.session, self.session, text)
 
-    def _run(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
-        if operation.is_mutation:
-            try:
-                return self._values(cached, operation, request, partial(_committed_response, request.compiled))
-            except _MutationFailed as failed:
-                return failed.response
+    def _run(self, cached: CachedSchema, operation: Operation, request: Request, lifted: str = "") -> GraphqlResult:
+        """`lifted`: the text whose constants have become variables of the request."""
+        if not operation.is_mutation:
+            return _with_locations(self._query(cached, operation, request), lifted)
+        try:
+            return self._values(cached, operation, request, partial(_committed_response, request.compiled, lifted))
+        except _MutationFailed as failed:
+            return _with_locations(failed.response, lifted)
+
+    def _query(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
         if operation.is_explained:
             return self._explain(cached, operation, request)
         if request.compiled.routine is not None:  # computed fields run their statements while the response is written
@@ -439,8 +450,8 @@ class GraphqlSession:
     def _values(self, cached: CachedSchema, operation: Operation, request: Request, use: Callable[[list[Any]], T]) -> T:
         """Runs the fields and passes their values, or errors, to `use` before the transaction ends; returns its result.
         Raises _MutationFailed or StalePlan."""
-        session, fields = self.session, request.compiled.fields
-        if not operation.is_mutation:
+        session, writes = self.session, operation.is_mutation
+        if not writes:
             counter = self._counter_of(operation)
             began_s = 0.0 if counter is None else counter.start_clock()
             if not isinstance(fetched := self._read_directly(cached, request), str):
@@ -451,55 +462,23 @@ class GraphqlSession:
         if self._text is not None and self._statement is None:  # only now: the fast path is not shown
             self._statement = session.backend.begin(session, "graphql", self._text)
             session.backend.require_alive()
-
-        routine, writes = request.compiled.routine, operation.is_mutation
-
-        def work(rows: RowTransaction) -> T:
-            if session.permanent_catalog(rows).version != cached.schema.catalog.version:
-                raise StalePlan
-            for field in fields:
-                if isinstance(field, CompiledField):  # the others lock what they run
-                    rows.use_tables(field.tables)
-            run = Run(session, rows, request.parameters, request.variables)
-            return run_fields(run) if routine is None else _as_routine(run, run_fields, writes=writes)
-
-        def run_fields(run: Run) -> T:
-            values = []
-            for field in fields:
-                try:
-                    if routine is None or isinstance(field, CompiledResolver):
-                        values.append(field.run(run))
-                    else:
-                        values.append(_as_statement(run, field.run, writes=writes))
-                except (RetryableConflict, StalePlan, FieldMismatch, MemoryError, MemoryBudgetExceeded):
-                    raise
-                except Exception as error:  # noqa: BLE001 - a field may be a user's function
-                    if operation.is_mutation:
-                        entities = cached.schema.entities.values()
-                        raise _MutationFailed([field_error(error, field.nodes, (field.name,), entities)]) from None
-                    values.append(error)
-            return use(values)
-
-        if not fields:
+        if not request.compiled.fields:
             return use([])
+        routine = request.compiled.routine
+        commits = session.transaction_state.rows is None and (writes or routine is not None)
+        work = _Execution(session, cached.schema, request, use, writes, commits).work
         whole = partial(session.run_statement, work, writes=writes, uses_rows=routine is None or not writes)
-        if routine is not None and session.transaction_state.rows is None:
-            return self._in_time(partial(self._until_committed, whole, routine))
-        return self._in_time(whole)
-
-    def _until_committed(self, work: Callable[[], T], routine: Callable[..., object]) -> T:
-        """The response is stored with the commit, so that a client which has lost its server gets it all the same."""
-        session = self.session
-
-        def attempt() -> T:
-            result = work()
-            session.known_answer = result.json if isinstance(result, GraphqlResult) else None
-            return result
-
+        settings, most = session.settings, cached.schema.limits.timeout_s
+        before = settings.statement_timeout_s
+        if most is not None and (before is None or most < before):
+            settings.statement_timeout_s = most
         try:
-            return run_until_committed(session, attempt, routine)
+            return run_until_committed(session, whole, routine) if commits and routine is not None else whole()
         finally:
-            session.known_answer = None
+            if settings.statement_timeout_s != before:
+                settings.statement_timeout_s = before
+            if commits:
+                session.known_answer = None
 
     def _counter_of(self, operation: Operation) -> RunCounter | None:
         """The texts that share an operation differ in their constants, which no other session may see."""
@@ -520,29 +499,59 @@ class GraphqlSession:
             return "sql_context"
         return read_directly(session, compiled.fields, request.parameters, cached.schema.catalog)
 
-    def _in_time(self, call: Callable[[], T]) -> T:
-        session, most = self.session, self.limits.timeout_s
-        before = session.settings.statement_timeout_s
-        if most is not None and (before is None or most < before):
-            session.settings.statement_timeout_s = most
-        try:
-            return call()
-        finally:
-            session.settings.statement_timeout_s = before
 
+class _Execution(msgspec.Struct, Generic[T]):
+    """The work of a request as a statement of its session. `use` gets the values of the fields, or their errors.
+    `commits`: the request has a transaction of its own."""
 
-def _as_routine(run: Run, run_fields: Callable[[Run], T], *, writes: bool) -> T:
-    """Runs an operation with fields in Python as SQL runs a DO block: it is one statement with others inside. Those of
-    a query share its snapshot. If it fails or starts again, its side effects are dropped with its writes."""
-    calls = run.session.transaction_state.after_commit
-    count, token = len(calls), RUN.set(run)
-    try:
-        return run.session.nested(run.rows.unguarded, partial(run_fields, run), is_enclosed=not writes)
-    except BaseException:
-        del calls[count:]
-        raise
-    finally:
-        RUN.reset(token)
+    session: Session
+    schema: Schema
+    request: Request
+    use: Callable[[list[Any]], T]
+    writes: bool
+    commits: bool
+
+    def work(self, rows: RowTransaction) -> T:
+        """An operation with fields in Python runs as SQL runs a DO block: it is one statement with others inside. Those
+        of a query share its snapshot. If it fails or starts again, its side effects are dropped with its writes."""
+        session, request = self.session, self.request
+        if session.permanent_catalog(rows).version != self.schema.catalog.version:
+            raise StalePlan
+        for tables in request.compiled.tables:
+            rows.use_tables(tables)
+        run = Run(session, rows, request.parameters, request.variables)
+        if request.compiled.routine is None:
+            result = self._run_fields(run)
+        else:
+            calls = session.transaction_state.after_commit
+            count, token = len(calls), RUN.set(run)
+            try:
+                result = session.nested(rows.unguarded, self._run_fields, not self.writes, True, (run,))
+            except BaseException:
+                del calls[count:]
+                raise
+            finally:
+                RUN.reset(token)
+        if self.commits and isinstance(result, GraphqlResult):
+            session.known_answer = result.json  # stored with the commit, for a client that loses its server
+        return result
+
+    def _run_fields(self, run: Run) -> T:
+        compiled, values = self.request.compiled, []
+        for field in compiled.fields:
+            try:
+                if compiled.routine is None or type(field) is CompiledResolver:
+                    values.append(field.run(run))
+                else:
+                    values.append(_as_statement(run, field.run, writes=self.writes))
+            except (RetryableConflict, StalePlan, FieldMismatch, MemoryError, MemoryBudgetExceeded):
+                raise
+            except Exception as error:  # noqa: BLE001 - a field may be a user's function
+                if self.writes:
+                    entities = self.schema.entities.values()
+                    raise _MutationFailed([field_error(error, field.nodes, (field.name,), entities)]) from None
+                values.append(error)
+        return self.use(values)
 
 
 def _as_statement(run: Run, run_field: Callable[[Run], T], *, writes: bool) -> T:
@@ -618,8 +627,8 @@ class _Data(msgspec.Struct):
 
 
 def _with_locations(result: GraphqlResult, text: str) -> GraphqlResult:
-    """The result of a lifted document, with the locations of its errors in the original text."""
-    if not result.errors:
+    """The result of a lifted document, with the locations of its errors in the original `text`, if there is one."""
+    if not (text and result.errors):
         return result
     return _response(_data_of(result), with_locations(result.errors, text), result.extensions)
 
@@ -637,14 +646,15 @@ class _MutationFailed(Exception):
         self.response = _response(b"null", errors)
 
 
-def _committed_response(compiled: CompiledOperation, values: list[object]) -> GraphqlResult:
+def _committed_response(compiled: CompiledOperation, lifted: str, values: list[object]) -> GraphqlResult:
     """The response of a mutation, written before the commit. Raises _MutationFailed if an error in the selected fields
     has made a root field null, which would say that it did not happen."""
     response = _response_of(compiled, values)
-    data = response.data if response.errors else {}
-    if data is None or any(data[error["path"][0]] is None for error in response.errors or ()):
-        raise _MutationFailed(response.errors or [])
-    return response
+    if not response.errors:
+        return response
+    if (data := response.data) is None or any(data[error["path"][0]] is None for error in response.errors):
+        raise _MutationFailed(response.errors)
+    return _with_locations(response, lifted)
 
 
 def _unchanged(values: list[object]) -> list[Any]:
@@ -675,11 +685,13 @@ def _failing(compiled: CompiledOperation, values: list[object]) -> ObjectShape:
 def _response_of(compiled: CompiledOperation, values: list[Any]) -> GraphqlResult:
     """The response for the value, or error, of each field."""
     shape = compiled.shape
-    if any(isinstance(value, Exception) for value in values):
-        shape = _failing(compiled, values)
+    for value in values:
+        if isinstance(value, Exception):
+            shape = _failing(compiled, values)
+            break
     data, errors = json_writer.write(shape, tuple(values))
     if not errors:
-        return GraphqlResult(b'{"data":' + data + b"}")
+        return GraphqlResult(b'{"data":%b}' % data)
     nodes = {field.name: field.nodes for field in compiled.fields}
     return _response(data, [field_error(error, nodes.get(str(path[0]), ()), path) for path, error in errors])
 

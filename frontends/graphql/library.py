@@ -8,9 +8,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Mapping
+from importlib import import_module
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
-from graphql import GraphQLArgument, GraphQLError, GraphQLScalarType, ValueNode, specified_rules, version_info
+from graphql import (
+    GraphQLArgument,
+    GraphQLError,
+    GraphQLInputField,
+    GraphQLScalarType,
+    ValueNode,
+    Visitor,
+    specified_rules,
+    version_info,
+)
 
 if TYPE_CHECKING or version_info >= (3, 3):
     from decimal import Decimal
@@ -30,7 +40,16 @@ if TYPE_CHECKING or version_info >= (3, 3):
         get_directive_values,
         get_variable_values,
     )
+    from graphql.utilities.coerce_input_value import coerce_default_value, coerce_input_literal
     from graphql.utilities.value_to_literal import default_scalar_value_to_literal
+
+    def leaf_reader(type_: Any) -> Callable[[object], object]:
+        """What coerces a variable of a scalar or an enum."""
+        return cast("Callable[[object], object]", type_.coerce_input_value)
+
+    def default_of(declared: GraphQLArgument | GraphQLInputField) -> object:
+        """The coerced default, or Undefined."""
+        return declared.default_value if declared.default is None else coerce_default_value(declared)
 
     def _literal_of(value: object) -> ConstValueNode:
         """A variable inside a JSON literal becomes a literal too, and graphql-core knows no Decimal."""
@@ -68,7 +87,7 @@ if TYPE_CHECKING or version_info >= (3, 3):
             type_, default=None if default is None else GraphQLDefaultInput(value=default), description=description
         )
 else:
-    from graphql import ASTValidationRule, KnownTypeNamesRule, Undefined, coerce_input_value
+    from graphql import ASTValidationRule, KnownTypeNamesRule, Undefined, coerce_input_value, value_from_ast
     from graphql.execution import values
 
     class VariableValues(NamedTuple):
@@ -87,6 +106,15 @@ else:
     def get_variable_values(schema, definitions, inputs, errors_max):
         coerced = values.get_variable_values(schema, definitions, inputs, errors_max)
         return coerced if isinstance(coerced, list) else VariableValues({}, coerced)
+
+    def leaf_reader(type_):
+        return type_.parse_value
+
+    def default_of(declared):
+        return declared.default_value
+
+    def coerce_input_literal(node, type_, variables):
+        return value_from_ast(node, type_, variables.coerced)
 
     def get_argument_values(definition, node, variables):
         return values.get_argument_values(definition, node, variables.coerced)
@@ -113,13 +141,25 @@ else:
         return GraphQLArgument(type_, Undefined if default is None else coerce_input_value(default, type_), description)
 
 
+class _AnyNesting(Visitor):
+    def __init__(self, _fragments: object) -> None:
+        super().__init__()
+
+
+# validate() limits the depth of fragments by this visitor, except in 3.3.0 and 3.3.1.
+NestingVisitor: Any = getattr(import_module("graphql.validation.validate"), "FragmentNestingVisitor", _AnyNesting)
+
 __all__ = [
     "RULES",
+    "NestingVisitor",
     "VariableValues",
     "argument",
+    "coerce_input_literal",
+    "default_of",
     "get_argument_values",
     "get_directive_values",
     "get_variable_values",
+    "leaf_reader",
     "scalar_type",
     "without_suggestions",
 ]

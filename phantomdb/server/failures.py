@@ -33,8 +33,9 @@ from phantomdb.core.errors.statements import (
     StatementCancelled,
     StatementTimeout,
 )
-from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.protocol.errors import AnswerLost, Overloaded, Unauthorized
 
+CLIENT_LEFT = 499  # nginx's status for this
 RETRY_AFTER_S = 1
 
 
@@ -83,6 +84,11 @@ class Invalid(RequestError):
     code, status, advice = "invalid_request", 422, "the request does not have the expected form"
 
 
+class KeyReused(RequestError):
+    code, status = "idempotency_key_reused", 422
+    advice = "another request has taken effect with this Idempotency-Key; give each request a new one, such as a UUID"
+
+
 class RateLimited(RequestError):
     """A limit of one user. The request has had no effect."""
 
@@ -98,6 +104,7 @@ _STATUSES: tuple[tuple[type[PhantomError], int], ...] = (
     (CommitUnknown, 504),
     (InsufficientPrivilege, 403),
     (RetryableConflict, 409),
+    (AnswerLost, 409),
     (LockNotAvailable, 409),
     (StatementTimeout, 504),
     (StatementCancelled, 503),

@@ -335,7 +335,7 @@ class Session(SessionState):
             if self.commits is not None:
                 self.commits.take(transaction, is_all=False)
             with charged_to(None):  # a commit must not fail halfway
-                transaction.commit()
+                self.commit_now(transaction, is_all=not (calls or later))
             is_committed = True
         except BaseException as error:
             transaction.rollback()
@@ -369,6 +369,8 @@ class Session(SessionState):
         transaction = KeyTransaction(self._tables.store, None, isolation, None, as_of)
         if not is_optimistic and self.identity.may_write:  # a reader holds up nobody
             transaction.begin_waiting()
+        elif self.pipeline is not None:
+            self.pipeline.begin(transaction)
         holder = transaction.holder
         transaction.is_programs, holder.thread = is_optimistic, get_ident()
         rows = self._start(transaction)

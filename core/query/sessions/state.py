@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.known_fields import KnownFields
     from phantomdb.core.query.repetition import Repetition
+    from phantomdb.core.query.sessions.pipelining import Pipeline
     from phantomdb.core.query.sessions.transaction_state import Cursor
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.support.cancellation import Cancellation
@@ -85,6 +86,7 @@ class SessionState(SessionFields):
     defines_concurrently = False  # the running definition says CONCURRENTLY
     is_repeated = False  # `commits` makes the call again, after a conflict
     known_answer: bytes | None = None  # of a call whose commit cannot be deferred, for `commits` to store with it
+    needs_receipt = False  # `commits` adds a row to each change, so no load may pass it by
     has_row_work = False  # the last attempt has worked on so many rows, or so long, that the next keeps writers out
     has_run_set = False  # since a server has last told its client the settings; the values may be the same
     settings: Settings
@@ -106,6 +108,7 @@ class SessionState(SessionFields):
         self.cursors: dict[str, Cursor] = {}
         self.configuration: Configuration | None = None  # the frontend sets it
         self.commits: Commits | None = None
+        self.pipeline: Pipeline | None = None
         self.lone_changes: LoneChanges | None = None  # made by the first direct change outside a transaction
         self.private_objects: set[int] = set()  # those of the open transaction that no other session has seen
         self._make_routines: Callable[[ref[RowTransaction]], Routines] | None = None
@@ -301,6 +304,14 @@ class SessionState(SessionFields):
         """The level of the open transaction, or else the default."""
         transaction = self.transaction_state.transaction
         return self.settings.default_isolation if transaction is None else transaction.isolation
+
+    def commit_now(self, transaction: KeyTransaction, *, is_all: bool) -> None:
+        """Commits its own transaction, through the `pipeline` if there is one. `is_all`: as there."""
+        if self.pipeline is None:
+            transaction.commit()
+        else:  # an advisory lock may guard the commit, and temporary objects are dropped by a further transaction
+            is_alone = not (self.advisory_holder.holds_any or self.temporary.are_used)
+            self.pipeline.commit(transaction, is_all=is_all and is_alone)
 
     def end_transaction(self, is_committed: bool) -> None:
         """Ends the settings and the cursors that last as long as a transaction."""

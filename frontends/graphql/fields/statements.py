@@ -25,10 +25,12 @@ from phantomdb.core.plans.builder import Builder
 from phantomdb.core.query.result import Result
 from phantomdb.core.values import Composite, composed
 from phantomdb.core.values.casts import record_of
+from phantomdb.frontends.graphql.coercion import ArgumentsReader
 from phantomdb.frontends.graphql.fields.basic import where
+from phantomdb.frontends.graphql.fields.columns import columns_of, name_column
 from phantomdb.frontends.graphql.fields.combinations import changes_of, combinations_of
-from phantomdb.frontends.graphql.fields.writing import name_column, require_room, values_of
-from phantomdb.frontends.graphql.library import VariableValues, get_argument_values
+from phantomdb.frontends.graphql.fields.writing import require_room
+from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import WRITE_FEWER, Meter
 from phantomdb.frontends.graphql.planning.calls import ReturnedSource
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource, Run, Selection
@@ -41,19 +43,29 @@ _ASSIGNED = {"inc": "{0} + {1}", "merge": "coalesce({0}::jsonb || {1}::jsonb, {1
 
 
 def view_mutation(
-    compiler: Compiler, name: str, nodes: Sequence[FieldNode], entity: Entity, verb: str, count: JsonShape | None
+    compiler: Compiler,
+    name: str,
+    nodes: Sequence[FieldNode],
+    entity: Entity,
+    verb: str,
+    count: JsonShape | None,
+    arguments: ArgumentsReader,
 ) -> CompiledViewMutation:
     """`count`: the shape of a field that only counts its rows."""
     schema, composite = compiler.schema, compiler.schema.catalog.composite(entity.relation.id)
     assert composite is not None
     if count is not None:
-        return CompiledViewMutation(name, nodes, count, Statements(schema, entity, verb, False), composite, None)
+        return CompiledViewMutation(
+            name, nodes, count, arguments, Statements(schema, entity, verb, False), composite, None
+        )
     rows = Selection(ReturnedSource(compiler, entity, composed(composite)))
     shape = compiler.list_shape(
         compiler.object(rows, rows.source, schema.object_type(entity), nodes), advice=WRITE_FEWER
     )
     returned = rows.query(rows.node(None, list(map(plan.SortKey, rows.source.row_key())), None, None))
-    return CompiledViewMutation(name, nodes, shape, Statements(schema, entity, verb, True), composite, returned)
+    return CompiledViewMutation(
+        name, nodes, shape, arguments, Statements(schema, entity, verb, True), composite, returned
+    )
 
 
 class CompiledViewMutation(Struct, frozen=True):
@@ -62,16 +74,14 @@ class CompiledViewMutation(Struct, frozen=True):
     name: str
     nodes: Sequence[FieldNode]
     shape: JsonShape
+    arguments: ArgumentsReader
     statements: Statements
     composite: Composite
     returned: plan.Query | None
     is_nullable: bool = False
 
     def run(self, run: Run) -> Any:
-        mutation_type = self.statements.schema.graphql.mutation_type
-        assert mutation_type is not None
-        arguments = get_argument_values(mutation_type.fields[self.nodes[0].name.value], self.nodes[0], run.variables)
-        results = self.statements.run(run, arguments)
+        results = self.statements.run(run, self.arguments(run.variables))
         if self.returned is None:
             return (sum(result.row_count for result in results),)
         rows = [record_of(row, self.composite) for result in results for row in result.fetchall()]
@@ -115,14 +125,14 @@ class Statements:
         return quote_ident(self._columns[number][0])
 
     def _insert(self, run: Run, row: Arguments) -> Result:
-        values = {column: value for (column, _), value in values_of(self.entity, row).items()}
+        values = {column: value for (column, _), value in columns_of(self.entity).values_of(row).items()}
         marks = ", ".join(f"${number + 1}" for number in range(len(values)))
         source = f"({', '.join(map(self._column, values))}) VALUES ({marks})" if values else "DEFAULT VALUES"
         return self._execute(run, f"INSERT INTO {self._target} {source}", values, None)
 
     def _update(self, run: Run, arguments: Arguments) -> Result:
         changes = changes_of(arguments)
-        given = values_of(self.entity, changes["set"])
+        given = columns_of(self.entity).values_of(changes["set"])
         values = {column: value for (column, _), value in given.items()}
         forms = dict.fromkeys(values, "{1}")
         steps = combinations_of(self.entity, changes, given)

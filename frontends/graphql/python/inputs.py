@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
 from graphql import GraphQLError
+from msgspec import Struct
 
 from phantomdb.core.python_functions.results import Problem, Unfit, unshared
 from phantomdb.core.values import JSON_NULL
@@ -17,24 +18,29 @@ if TYPE_CHECKING:
     from phantomdb.core.python_functions.validation import Validator
 
 
-class Argument(NamedTuple):
+class Argument(Struct, frozen=True):
     """`shown`: the default that the schema has, or None. `fills_default`: the default in Python's signature is a
-    `Field()`, which the function must not get."""
+    `Field()`, which the function must not get. `plain`: as plain_class() gives it."""
 
     member: Member
     validator: Validator
     shown: object = None
     fills_default: bool = False
+    plain: type | None = None
 
 
 def keywords_of(arguments: Mapping[str, Argument], given: Mapping[str, object]) -> dict[str, object]:
     """The arguments by their names in Python. Raises a GraphQLError that names each field which does not fit."""
     keywords: dict[str, object] = {}
     problems: list[Problem] = []
-    for name, (member, validator, _, fills_default) in arguments.items():
+    for name, argument in arguments.items():
         value = given.get(name)
+        if type(value) is argument.plain:
+            keywords[argument.member.name] = value
+            continue
+        member, validator = argument.member, argument.validator
         if value is None and member.has_default and not (member.type.is_nullable and name in given):
-            if fills_default:
+            if argument.fills_default:
                 keywords[member.name] = validator.default()
             continue
         try:
