@@ -8,8 +8,10 @@ from __future__ import annotations
 import threading
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.storage.transactions.open_commits import end_commit
 from phantomdb.core.errors import CommitUnknown, CorruptionError, InvalidArgument, LimitExceeded
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.protocol import frames
@@ -23,6 +25,7 @@ from phantomdb.server.admission.client import Client
 from phantomdb.server.node import gate, unreadable
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.dispatcher import Dispatcher
+from phantomdb.server.node.heartbeats import Heartbeats
 
 if TYPE_CHECKING:
     import socket
@@ -31,6 +34,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.protocol import curve
     from phantomdb.server.admission.client import Origin
+    from phantomdb.server.node.fast_calls import Ending
     from phantomdb.server.node.server_state import ServerState
 
 SEAL_BYTES = 64  # that encryption adds to a message, at most
@@ -48,6 +52,7 @@ class Peer(Sender):
         self.message_bytes_max = STRANGER_BYTES_MAX
         self._oversized: unreadable.Oversized | None = None  # the message that is being skipped
         self._is_greeted = False
+        self._heartbeats = Heartbeats(server, self, self._frames)
         # The mutex guards what is below, too.
         self._waiting: deque[Message] = deque()
         self.fast = FastAnswers(
@@ -66,6 +71,7 @@ class Peer(Sender):
         self.fast.is_current = None if server.database.store.replica is None else self.dispatcher.is_current
         self._committing: Message = []  # the call whose commit has begun inline, and its answer
         self._held: Wire = ()
+        self._open: tuple[TransactionCore, Ending] | None = None  # instead of the answer, if that is the session's
         self._handshake: curve.Server | None = None  # of an encrypted connection
         self._channel: curve.Channel | None = None
         self._sealing = threading.Lock()  # messages must be sent in the order they were sealed
@@ -98,13 +104,11 @@ class Peer(Sender):
             if greeting is None:
                 return
             self._greet(frames.mechanism_of(greeting))
+            self._heartbeats.are_known = frames.knows_heartbeats(greeting)
         while self._has_skipped():
             if self._take_frames():
                 break
             self._oversized = unreadable.Oversized(self._frames)
-        if self._frames.answers:
-            answers, self._frames.answers = self._frames.answers, b""
-            self.send_bytes(answers)
 
     def _take_frames(self) -> bool:
         """Handles the whole frames that have arrived. False: the next one is too large."""
@@ -119,13 +123,20 @@ class Peer(Sender):
             if self._handshake is not None:
                 is_command, body = self._decrypted(self._handshake, body)
             if is_command:
-                continue
-            if len(body) > self.message_bytes_max:
+                self._take_command(body)
+            elif len(body) > self.message_bytes_max:
                 self._called(unreadable.call_for(body, unreadable.too_large(len(body), self.message_bytes_max)), 0)
             elif self._handshake is None or not self._is_answered(body):
                 call = _call_of(body)
                 if not self._waits_inline(call, body):
                     self._called(call, len(body))
+
+    def _take_command(self, body: bytes) -> None:
+        """Raises CorruptionError. Other commands than these ask for nothing."""
+        if body.startswith(frames.PING):
+            self._heartbeats.answer(body)
+        elif body.startswith(frames.READY):
+            frames.check_properties(body[len(frames.READY) :], b"ROUTER")
 
     def _has_skipped(self) -> bool:
         """Whether no message that is too large is still arriving. Raises LimitExceeded if it is encrypted: its number
@@ -185,10 +196,13 @@ class Peer(Sender):
                 raise
             self._channel, self.fast.is_sealed = handshake.channel, True
             return True, b""
-        is_command, body = self._channel.opened(body)
-        if is_command and (answer := frames.answer_to(body)):
-            self._send_sealed(answer, is_command=True)
-        return is_command, body
+        return self._channel.opened(body)
+
+    def send_command(self, body: bytes) -> None:
+        if self._channel is None:
+            self.send_bytes(frames.command(body))
+        else:
+            self._send_sealed(body, is_command=True)
 
     def _send_sealed(self, body: bytes, *, is_command: bool = False) -> None:
         assert self._channel is not None
@@ -239,6 +253,7 @@ class Peer(Sender):
                 self._waiting_bytes += size
                 if self._waiting_bytes > WAITING_BYTES and not self.is_paused:
                     self._set_paused(True)
+                    self._heartbeats.set_timer()
                 return
             self.fast.is_busy = True
             self._begin(call)
@@ -314,7 +329,32 @@ class Peer(Sender):
         self.fast.is_ready, self.fast.is_busy = False, True
         return True
 
+    def commit_open(self, call: Message, core: TransactionCore, end: Ending) -> bool:
+        """Does what commit() does for the session's transaction. False: nothing has happened."""
+        if not self.dispatcher.commit_open(core):
+            return False
+        self._committing, self._open = call, (core, end)
+        self.fast.is_ready, self.fast.is_busy = False, True
+        return True
+
     def note_outcome(self, error: Exception | None) -> None:
+        if self._open is None:
+            self._answer_commit(error)
+        else:
+            self._server.soon(partial(self._end_open, *self._open, error))
+
+    def _end_open(self, core: TransactionCore, end: Ending, error: Exception | None) -> None:
+        self._open = None
+        try:
+            end_commit(core, error is None)
+            self._held = end(error is None)
+        except Exception:  # a fault of ours; the client must not wait for ever
+            self.hang_up()
+            self._finish(b"")
+            raise
+        self._answer_commit(error)
+
+    def _answer_commit(self, error: Exception | None) -> None:
         try:
             if error is None:
                 if not self.fast.finish(self._committing[0], self._held):
@@ -328,6 +368,7 @@ class Peer(Sender):
             self.hang_up()
 
     def commit_again(self) -> None:
+        self._open = None
         with self._mutex:
             self._begin(self._committing)
         self._server.submit(self._work, self._committing)
@@ -398,6 +439,7 @@ class Peer(Sender):
             if is_busy:
                 self.calls.interrupt()
         self.dispatcher.take_thread()
+        self._heartbeats.close()
         self.connection.close()
         self.count_fast_calls()
         self.client.close()
