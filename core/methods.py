@@ -24,15 +24,19 @@ class QueryMethods:
 
         def frontend(self, name: str) -> Any: ...
 
+    def _language(self, name: str) -> Any:
+        """frontend() for one call, whose result does not refer to the session."""
+        return self.frontend(name)
+
     def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
         """Runs SQL, like Database.sql()."""
-        result: Result = self.frontend("sql").execute_stored(text, parameters)
+        result: Result = self._language("sql").execute_stored(text, parameters)
         return result.for_programs()
 
     def executemany(self, text: str, rows: Iterable[Sequence[object] | Mapping[str, object]]) -> Result:
         """Runs one INSERT, UPDATE, DELETE or MERGE for each row of parameters: for all of them, or for none. The result
         has the total `row_count`, and the rows of RETURNING in the order of the parameters."""
-        result: Result = self.frontend("sql").execute_each(text, list(rows))
+        result: Result = self._language("sql").execute_each(text, list(rows))
         return result.for_programs()
 
     def graphql(
@@ -41,7 +45,7 @@ class QueryMethods:
         """Runs a GraphQL operation on the schema that is derived from the tables. The response has `.data`, `.errors`,
         `.json` and raise_for_errors(). If a mutation fails in a transaction and the program reads none of these, the
         commit raises GraphqlFailed."""
-        response: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
+        response: GraphqlResponse = self._language("graphql").execute(text, variables, operation_name)
         if self._unread is None or not response.errors:
             return response
         from phantomdb.core.frontends.responses import watched

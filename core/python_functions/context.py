@@ -49,6 +49,10 @@ class Context(QueryMethods):
 
     def frontend(self, name: str) -> Any:
         """The frontend `name` in this transaction."""
+        self._open().has_escaped = True
+        return self._language(name)
+
+    def _language(self, name: str) -> Any:
         return (self.session if self._is_open else self._open()).frontend(name)  # which checks the savepoints
 
     def row(self, text: str, parameters: Parameters = ()) -> Row | None:

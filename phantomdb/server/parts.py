@@ -36,7 +36,7 @@ from phantomdb.server.graphql.http import GraphqlEndpoint
 from phantomdb.server.guard import Guard
 from phantomdb.server.lifetime import Lifetime
 from phantomdb.server.options import ServerOptions
-from phantomdb.server.requests.idempotency import Idempotency
+from phantomdb.server.requests.idempotency import REPLAYED, Idempotency
 from phantomdb.server.routes import (
     access,
     catalog,
@@ -222,6 +222,7 @@ def _cross_origin(options: ServerOptions, *, has_cookies: bool) -> list[Middlewa
             allow_credentials=has_cookies and "*" not in options.allow_origin,
             allow_methods=["*"],
             allow_headers=["*"],
+            expose_headers=[REPLAYED],
             max_age=PREFLIGHT_S,
         )
     ]

@@ -264,7 +264,7 @@ def test_the_operations_of_a_batch_share_one_time_limit(serve: Serve) -> None:
     ("path", "body"),
     [
         ("/collections/note/aggregate", {"pipeline": [_ENDLESS, {"$count": "n"}]}),
-        ("/graphql", {"query": f"{_OPERATIONS} fragment F on Query {bodies(3000)}"}),
+        ("/graphql", {"query": f"{{ page {{ {'same: body ' * 3000} }} }}"}),
     ],
     ids=["a stage", "validation"],
 )

@@ -25,7 +25,9 @@ class PooledSession(ProgramSession):
 
         A frontend without a method reset() is started anew at its next use."""
         backend, identity, state = self.backend, self.identity, self.transaction_state
-        if self.temporary.are_used or backend.listener or identity.login != self._login or self.savepoint_guards:
+        if self.has_escaped or self.savepoint_guards:
+            return False
+        if self.temporary.are_used or backend.listener or identity.login != self._login:
             return False
         if state.transaction is not None:
             if not state.is_owned:

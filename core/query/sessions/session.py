@@ -75,6 +75,7 @@ class Session(SessionState):
 
     is_implicit = False  # Database has made it for a thread, so to the program its frontends are the database's
     outlives_joined = False  # it keeps its settings, temporary objects and locks after a transaction of join()
+    has_escaped = False  # a program's function has got an object that refers to it, and may keep that
     thread_mark: object = None  # of the thread whose `db.kv` follows this session
     savepoint_guards: list[SavepointGuard] | None = None  # of the `with` blocks of its program's open savepoints
 

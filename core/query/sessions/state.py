@@ -309,9 +309,12 @@ class SessionState(SessionFields):
         """Commits its own transaction, through the `pipeline` if there is one. `is_all`: as there."""
         if self.pipeline is None:
             transaction.commit()
-        else:  # an advisory lock may guard the commit, and temporary objects are dropped by a further transaction
-            is_alone = not (self.advisory_holder.holds_any or self.temporary.are_used)
-            self.pipeline.commit(transaction, is_all=is_all and is_alone)
+        # An advisory lock may guard the commit, and temporary objects are dropped by a further transaction.
+        elif is_all and not (self.advisory_holder.holds_any or self.temporary.are_used):
+            self.pipeline.commit(transaction, is_all=True)
+        else:
+            self.pipeline.commit(transaction, is_all=False)
+            self.pipeline = None  # the work that follows takes its own commits for durable, too
 
     def end_transaction(self, is_committed: bool) -> None:
         """Ends the settings and the cursors that last as long as a transaction."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Hashable, Sequence
-from contextvars import ContextVar
+from contextvars import Context, ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
@@ -125,7 +125,10 @@ class Execution:
 
     def run(self, work: SessionFunction[T], pipeline: Pipeline | None = None) -> T:
         """work(session) within the request's budgets. With a `pipeline` the caller sees to it that this node is up to
-        date, and settles the pipeline afterwards."""
+        date, and settles the pipeline afterwards. Context variables, such as that of `decimal`, end with the work."""
+        return Context().run(self._run, work, pipeline)
+
+    def _run(self, work: SessionFunction[T], pipeline: Pipeline | None) -> T:
         service, cancellation, near = self.service, self.cancellation, self.max_staleness_s
         cancellation.check()
         service.callers.require(self.caller)  # it may have waited for its turn
@@ -143,7 +146,7 @@ class Execution:
         try:
             service.require_open()  # only now, so that close() either sees this request or stops it
             if self._receipt is not None:
-                self._receipt.begin()
+                self._receipt.begin(session)
                 session.needs_receipt = True
             self.effects = Effects(self.term, self._receipt)
             # The context is for reads outside a statement, such as a document cursor's.
@@ -160,6 +163,8 @@ class Execution:
             session.within = session.pipeline = None
             del service.working[cancellation]
             self._give_back()
+            if self.lease is not None and not session.in_transaction:  # the lease ends with its transaction
+                session.close()
 
     def _in_target(self, work: SessionFunction[T], session: Session) -> T:
         if self.lease is None:

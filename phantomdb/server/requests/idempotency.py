@@ -17,6 +17,7 @@ from contextlib import suppress
 from contextvars import ContextVar
 from typing import TYPE_CHECKING
 
+import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import PhantomError
@@ -35,11 +36,13 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.server.service import Service
 
-HEADER, KEY_CHARACTERS_MAX = "idempotency-key", 255
+HEADER, REPLAYED, KEY_CHARACTERS_MAX = "idempotency-key", "Idempotent-Replayed", 255
 ROUTES = ("/sql", "/graphql", "/collections", "/rows", "/import")  # whose requests change data
 RECEIPT: ContextVar[Receipt | None] = ContextVar("receipt", default=None)  # in the task of a request
+_OF_TOKEN = frozenset(("exp", "iat", "jti", "nbf"))  # claims
 Answer = tuple[int, str, bytes]  # status, media type, body
 
 
@@ -58,31 +61,41 @@ def has_key(scope: Scope) -> bool:
     return path.startswith(ROUTES)
 
 
+def _owner(caller: Caller) -> bytes:
+    """Whose keys they are. That must not change with a new token of the same user, nor with an anonymous caller's
+    address. A `sub` is unique only within its issuer; without one, all lasting claims name the user."""
+    text = caller.claims if caller.user is None else caller.user.claims
+    claims = msgspec.json.decode(text or "{}", type=dict[str, msgspec.Raw])
+    names = claims.keys() & {"iss", "sub"} if "sub" in claims else claims.keys() - _OF_TOKEN
+    return msgspec.json.encode([caller.name, str(caller.role), [(name, claims[name]) for name in sorted(names)]])
+
+
 class Receipt:
     """That of one copy of a request. A route sets `media_type` if the session's `known_answer` is its whole answer."""
 
     def __init__(self, service: Service, scope: Scope, caller: Caller, key: str) -> None:
         self._service, self._store = service, ReceiptStore.of(service.database.queries)
-        # The address of an anonymous caller may change between two copies.
-        subject = caller.user.subject if caller.user is not None and caller.user.signer else ""
-        owner = packed([TARGET.get().database, caller.name, str(caller.role), caller.claims, subject, key])
-        self._key = receipt_key(hashlib.sha256(owner).digest()[:SESSION_BYTES])
+        self._owner, self._key = _owner(caller), b""
+        self._clients_key = key
         self.request = hashlib.sha256(
             packed([scope["method"], scope["path"], scope["query_string"], TARGET.get().schema])
         )
         self.media_type = ""
         self._copy = int.from_bytes(os.urandom(7))  # the number of its rows
         self._last: TransactionCore | None = None  # that it has been added to
-        self.has_run = self._has_answer = self._was_committed = False
+        self._has_answer = self._was_committed = False
 
     @property
     def is_committed(self) -> bool:
         self._was_committed |= self._last is not None and self._last.commit_timestamp is not None
         return self._was_committed
 
-    def begin(self) -> None:
+    def begin(self, session: Session) -> None:
         """Called before the request's work, when its body has been read. Raises Repeated."""
-        self.has_run = True
+        if not self._key:
+            database = session.permanent_catalog().database(session.name)  # a later one of that name has its own keys
+            identity = packed([database and database.id, self._owner, self._clients_key])
+            self._key = receipt_key(hashlib.sha256(identity).digest()[:SESSION_BYTES])
         self._require_first()
 
     def _require_first(self, core: TransactionCore | None = None) -> bytes | None:
@@ -108,7 +121,7 @@ class Receipt:
         """Called before the answer is sent; None: it is a stream, or the server's own failure. Raises Repeated."""
         if self._last is not None:
             self._store.sweep_if_due(self._service.pool.submit)
-        if answer is None or not self.has_run:
+        if answer is None or not self._key:
             return
         if not self.is_committed:  # it may have failed, or found nothing to do, because of another copy
             await self._in_thread(self._look_again)
@@ -139,7 +152,7 @@ class Receipt:
                 "the request has taken effect, wholly or in part, but its answer is not stored: it was a stream or "
                 f"over {ANSWER_BYTES_MAX >> 10} KiB, the server was lost, or the first copy is still running"
             )
-        return Response(answer[2], answer[0], {"Idempotent-Replayed": "true"}, answer[1])
+        return Response(answer[2], answer[0], {REPLAYED: "true"}, answer[1])
 
 
 class Idempotency:
@@ -173,15 +186,19 @@ class Idempotency:
             return
         receipt = Receipt(self._service, scope, scope["state"]["caller"], headers[HEADER])
         held: list[Message] = []  # the start of the answer
-        is_begun = False
+        is_read, has_begun = False, asyncio.Event()
 
         async def digested() -> Message:
+            """A client that leaves will come again for the answer, so the work must not be cancelled halfway."""
+            nonlocal is_read
+            if is_read:
+                await has_begun.wait()
             message = await receive()
             receipt.request.update(message.get("body", b""))
+            is_read = message["type"] == "http.request" and not message.get("more_body", False)
             return message
 
         async def concluded(message: Message) -> None:
-            nonlocal is_begun
             if message["type"] == "http.response.start":
                 held.append(message)
                 return
@@ -190,7 +207,7 @@ class Idempotency:
                 media_type = dict(start["headers"]).get(b"content-type", b"").decode()
                 is_whole = start["status"] < 500 and not message.get("more_body", False)
                 await receipt.conclude((start["status"], media_type, message["body"]) if is_whole else None)
-                is_begun = True
+                has_begun.set()
                 await send(start)
             await send(message)
 
@@ -198,7 +215,7 @@ class Idempotency:
         try:
             await self._app(scope, digested, concluded)
         except Repeated as repeated:
-            if is_begun:  # a stream, which is cut
+            if has_begun.is_set():  # a stream, which is cut
                 raise
             try:
                 response = receipt.replayed(repeated.row)

@@ -10,6 +10,7 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.version import __version__
+from phantomdb.server.requests import idempotency
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 _REFERENCE = "#/components/schemas/{name}"
@@ -75,6 +76,9 @@ def _operation(operation: HttpOperation, schemas: dict[type, Any]) -> dict[str, 
             "default": {"description": "Refused", "content": {JSON: {"schema": schemas[Error]}}},
         },
     }
+    if operation.method != "GET" and operation.path.startswith(idempotency.ROUTES):
+        key = {"type": "string", "minLength": 1, "maxLength": idempotency.KEY_CHARACTERS_MAX}
+        description["parameters"].append({"name": "Idempotency-Key", "in": "header", "required": False, "schema": key})
     if operation.body is not None:
         description["requestBody"] = {"content": {JSON: {"schema": schemas.get(operation.body, {"type": "object"})}}}
         description["requestBody"]["required"] = operation.body is dict or _has_required(operation.body)

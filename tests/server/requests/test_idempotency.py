@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import httpx
 import pytest
 
 import phantomdb
 from phantomdb import App, Context
 from tests.support.server.served import client_of, served
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import PATIENCE_S, until
 
 pytestmark = pytest.mark.slow
 SCHEMA = """CREATE TABLE note (id serial PRIMARY KEY, text text); CREATE ROLE member;
@@ -108,3 +110,38 @@ def test_of_two_copies_at_the_same_time_one_commits_and_both_get_its_answer(lose
         assert client.graphql("mutation { add }", KEY) == 1
         has_won.set()
         assert (slow.result(), client.rows(COUNT), effects) == (1, [[1]], ["sent"])
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "count"),
+    [
+        ({"sub": "a", "iss": "x", "session": 1}, {"iss": "x", "sub": "a", "session": 2}, 1),
+        ({"sub": "a", "iss": "x"}, {"sub": "a", "iss": "y"}, 2),
+        ({"user": "a", "exp": 1}, {"user": "a", "exp": 2}, 1),
+        ({"user": "a"}, {"user": "b"}, 2),
+    ],
+)
+def test_a_key_outlasts_its_users_token_and_is_no_other_users(first, second, count):
+    with served(SCHEMA) as client:
+        for claims in (first, second):
+            client.graphql(INSERT["query"], {**KEY, "PhantomDB-Role": "member", "PhantomDB-Claims": json.dumps(claims)})
+        assert client.rows(COUNT) == [[count]]
+
+
+def test_a_new_database_of_an_old_name_has_its_own_keys():
+    with served("") as client:
+        for _ in range(2):
+            client.sql("CREATE DATABASE shop")
+            made = client.post("/databases/shop/sql", json={"sql": "CREATE TABLE t (n integer)"}, headers=KEY)
+            assert made.status_code == 200 and "idempotent-replayed" not in made.headers
+            client.sql("DROP DATABASE shop")
+
+
+def test_a_request_with_a_key_goes_on_when_its_client_leaves():
+    insert = "INSERT INTO note DEFAULT VALUES"
+    body = {"sql": f"BEGIN; {insert}; COMMIT; SELECT pg_sleep(0.5); {insert}"}
+    with served(SCHEMA) as client:
+        with pytest.raises(httpx.ReadTimeout):
+            client.post("/sql", json=body, headers=KEY, timeout=httpx.Timeout(PATIENCE_S, read=0.1))
+        until(lambda: client.post("/sql", json=body, headers=KEY).status_code == 200)
+        assert client.rows(COUNT) == [[2]]

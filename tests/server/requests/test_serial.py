@@ -121,6 +121,24 @@ def test_nothing_shows_a_commit_before_it_is_durable(shop):
         assert sorted(shop.announced) == [97, 98]
 
 
+def test_what_after_commit_writes_is_durable_when_its_call_returns():
+    app, disk, syncs = App(), GatedDisk(), []
+
+    def note(notes):
+        syncs.append(disk.syncs)
+        notes.update_many({}, [{"$set": {"n": {"$add": ["$n", 1]}}}])
+        syncs.append(disk.syncs)
+
+    @app.mutation
+    def add(context: Context) -> bool:
+        context.after_commit(note, context.collection("note"))
+        return True
+
+    with phantomdb.open("/db", file_system=disk, app=app) as db, client_of(db) as client:
+        db["note"].insert_one({"n": 1})
+        assert client.graphql("mutation { add }") and syncs[1] > syncs[0]
+
+
 def test_what_has_read_a_commit_fails_with_it(shop):
     with shop.disk.holding_syncs():
         answers = [

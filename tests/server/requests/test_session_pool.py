@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import decimal
 import json
 
 import pytest
@@ -107,3 +108,42 @@ def test_stored_settings_and_roles_count_from_the_next_request():
             ]
         client.sql("DROP OWNED BY member; DROP ROLE member; CREATE ROLE member")
         assert client.rows("SHOW timezone", headers=member) == [["UTC"]]
+
+
+def test_a_collection_that_a_function_keeps_never_acts_for_the_next_user():
+    app, kept = App(), []
+
+    @app.mutation(roles=["member"])
+    def owners(context: Context, keeps: bool) -> list[str]:
+        kept.extend([context.collection("note")] * keeps)
+        return [note["owner"] for note in kept[0].find()]
+
+    with phantomdb.open(":memory:", app=app) as db, client_of(db) as client:
+        db.sql(SCHEMA)
+        for name, keeps in (("ada", True), ("bob", False)):
+            headers = {"PhantomDB-Role": "member", "PhantomDB-Claims": json.dumps({"sub": name})}
+            assert client.graphql("mutation ($keeps: Boolean!) { owners(keeps: $keeps) }", headers, keeps=keeps) == [
+                "ada"
+            ]
+
+
+def test_context_variables_end_with_their_request():
+    app = App()
+
+    @app.query
+    def precision() -> int:
+        decimal.getcontext().prec -= 1
+        return decimal.getcontext().prec
+
+    with phantomdb.open(":memory:", app=app) as db, client_of(db) as client:
+        assert {client.graphql("{ precision }") for _ in range(10)} == {decimal.DefaultContext.prec - 1}
+
+
+@pytest.mark.parametrize("end", ["commit", "rollback"])
+def test_a_lock_ends_with_the_transaction_of_its_token(end):
+    with served(SCHEMA) as client:
+        token = client.post("/transactions").json()["transaction"]
+        session = client.service.leases._leases[token].session  # so that no garbage collection ends the lock
+        client.sql("SELECT pg_advisory_lock(4); DELETE FROM note", headers={"Phantom-Transaction": token})
+        assert client.post(f"/transactions/{token}/{end}").status_code == 200
+        assert client.rows("SELECT pg_try_advisory_lock(4)") == [[True]] and not session.in_transaction
