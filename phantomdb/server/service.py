@@ -37,10 +37,11 @@ from phantomdb.server.admission.turns import Turn
 from phantomdb.server.apps import login_hook_of
 from phantomdb.server.callers import Callers
 from phantomdb.server.failures import Forbidden
-from phantomdb.server.node.workers import Workers
-from phantomdb.server.requests.execution import Execution, SerialRun, SessionFunction
-from phantomdb.server.requests.serial import PATIENCE_S, SerialExecutor, SlowKinds
+from phantomdb.server.requests.execution import PATIENCE_S, Execution, SerialRun, SessionFunction, wake_later
+from phantomdb.server.requests.jobs import may_run_in_turn
+from phantomdb.server.requests.serial import SerialExecutor
 from phantomdb.server.requests.sessions import SessionPool
+from phantomdb.server.requests.workers import Workers
 from phantomdb.server.routes.declared import route_of
 from phantomdb.server.routes.leases import Lease, Leases
 from phantomdb.server.users.allowances import Allowance, Allowances
@@ -97,8 +98,7 @@ class Service:
             database.trace(self._traces)
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-request")
         self.sessions, self._queued_max = SessionPool(database), self.limits.queue + self.limits.turns.limit
-        self._slice_threads, self._slow = Workers("phantomdb-request"), SlowKinds()
-        self._commits_here = self.has_rows and not database.store.is_attached
+        self._slice_threads = Workers("phantomdb-request")
         self._of_loop = threading.local()  # its SerialExecutor; a test client has a loop for each request
         hook = login_hook_of(database)
         self.login = hook and Login(hook, self._with_context, self.limits.request_timeout_s)
@@ -327,20 +327,18 @@ class Service:
     ) -> SerialRun[T] | None:
         """Queues work that may run in turn with others. Work that must ask other nodes as it goes may not, nor that of
         a transaction which others may be waiting for. Raises Overloaded and DatabaseClosed."""
-        host = self.host
-        if not self._commits_here or execution.lease is not None or (execution.caller.user and not execution.ticket):
+        if execution.lease is not None or (execution.caller.user is not None and execution.ticket is None):
             return None
-        if host is not None and not host.may_read_first(execution.term):
+        if not (self.has_rows and may_run_in_turn(self.database.store, self.host, execution.term)):
             return None
         self.require_open()
         loop, executor = asyncio.get_running_loop(), getattr(self._of_loop, "executor", None)
         if executor is None or executor.loop is not loop:
-            executor = self._of_loop.executor = SerialExecutor(loop, self._slice_threads, self._slow)
+            executor = self._of_loop.executor = SerialExecutor(loop, self._slice_threads, wake_later)
         if executor.is_full(self._queued_max, execution.caller.is_reader):
             raise Overloaded
         execution.cancellation.deadline = time.monotonic() + limit_s
-        is_confirmed = host is None or host.is_current(execution.term)
-        executor.submit(job := SerialRun(execution, work, kind, is_confirmed))
+        executor.submit(job := SerialRun(execution, work, kind))
         return job
 
     async def _late_result(self, job: SerialRun[T], execution: Execution, left: Left, limit_s: float) -> T | None:

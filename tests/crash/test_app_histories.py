@@ -1,4 +1,4 @@
-"""Histories through an App over HTTP stay strictly serializable when disks, processes and leaders fail."""
+"""Histories through an App stay strictly serializable when disks, processes and leaders fail."""
 
 from __future__ import annotations
 
@@ -67,7 +67,8 @@ def test_the_leader_changes(tmp_path, monkeypatch, how):
         servers += [Server(tmp_path / name, APP, "--join", servers[0].address) for name in "23"]
         eventually(lambda: are_equal(servers[0], 3))
         running = list(servers)
-        with journal.Clients(lambda: [one.http for one in [*running, *running[:1] * 3]]) as clients:
+        nodes = "phantomdb://" + ",".join(one.address for one in servers)
+        with journal.Clients(lambda: [one.http for one in [*running, *running[:1] * 3]], nodes) as clients:
             clients.go_on()
             if how == "transfer":
                 for number in (2, 1):

@@ -56,6 +56,8 @@ GRANT ALL ON page, line, tick TO member;
 GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO member"""
 _ENDLESS = {"$densify": {"field": "id", "range": {"step": 1, "bounds": [0, 10**12]}}}
 _OPERATIONS = " ".join(f"query q{number} {{ ...F }}" for number in range(1000))
+_SPREADS = " ".join(f"...G{number}" for number in range(1000))
+_FRAGMENTS = " ".join(f"fragment G{number} on Query {{ __typename }}" for number in range(1000))
 Serve = Callable[..., Client]
 ADA = bearer(token())
 
@@ -264,7 +266,7 @@ def test_the_operations_of_a_batch_share_one_time_limit(serve: Serve) -> None:
     ("path", "body"),
     [
         ("/collections/note/aggregate", {"pipeline": [_ENDLESS, {"$count": "n"}]}),
-        ("/graphql", {"query": f"{{ page {{ {'same: body ' * 3000} }} }}"}),
+        ("/graphql", {"query": f"{_OPERATIONS} fragment F on Query {{ {_SPREADS} }} {_FRAGMENTS}"}),
     ],
     ids=["a stage", "validation"],
 )

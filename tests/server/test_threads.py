@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 import pytest
 
-from phantomdb.server.node import workers
-from phantomdb.server.node.workers import Workers
+from phantomdb.server.requests import workers
+from phantomdb.server.requests.workers import Workers
 from tests.support.waiting import PATIENCE_S, until
 
 

@@ -22,7 +22,7 @@ _CATALOG_VERSION = bytes([CATALOG_PREFIX]) + VERSION_KEY
 class Pipeline(Speculation):
     """For one request of one transaction, with its attempts. A server overrides the last three methods."""
 
-    __slots__ = ()
+    has_written = False  # a commit with writes has returned
 
     def begin(self, transaction: KeyTransaction) -> None:
         """Called before the first read. Sessions share catalogs and plans, so a definition is never read early."""
@@ -34,14 +34,15 @@ class Pipeline(Speculation):
         """Commits as the transaction's own method does. `is_all`: no work follows that needs the commit to be durable.
 
         A transaction with locks keeps them until its commit is visible, so that their next holder sees the commit."""
-        holder, core = transaction.holder, transaction.core
-        if not core.write_count:
+        holder, has_writes = transaction.holder, transaction.core.write_count > 0
+        if not has_writes:
             transaction.commit()
         elif holder.number or holder.held or transaction._changes_catalog:
             self.before_wait()
             transaction.commit()
         elif not self.log_commit(transaction):
             transaction.commit()
+        self.has_written |= has_writes
         if not is_all:
             self.wait()
 

@@ -16,6 +16,7 @@ import logging
 import threading
 from collections.abc import Callable
 from enum import Enum
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
@@ -194,7 +195,8 @@ class Client:
         self._turn, self._awaits_login = turn, None
         if not turn.try_start():
             self._wait_for(turn, cancellation, may_hold_locks())
-        thread.on_wait = turn.set_blocked
+        of_job = thread.on_wait  # if the request runs in turn
+        thread.on_wait = turn.set_blocked if of_job is None else partial(_tell_both, of_job, turn.set_blocked)
         if self.limits.request_timeout_s is not None:
             self._stop_timer = self._start_timer(turn, cancellation, kind)
 
@@ -283,3 +285,8 @@ class Client:
                 }
             },
         )
+
+
+def _tell_both(first: Callable[[bool], None], second: Callable[[bool], None], is_blocked: bool) -> None:
+    first(is_blocked)
+    second(is_blocked)

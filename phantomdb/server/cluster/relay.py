@@ -39,9 +39,8 @@ from phantomdb.server.callers import STRANGER
 from phantomdb.server.cluster.succession import Subscribers, Succession, term_of
 from phantomdb.server.cluster.upstream import Upstreams
 from phantomdb.server.delivery import LOST, Delivery
-from phantomdb.server.requests.execution import MAX_STALENESS_S, TERM
+from phantomdb.server.requests.execution import MAX_STALENESS_S, PATIENCE_S, TERM
 from phantomdb.server.requests.idempotency import has_key
-from phantomdb.server.requests.serial import PATIENCE_S
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send

@@ -269,7 +269,8 @@ class Calls(SessionCalls):
         """Raises NotLeader."""
         placement, host = self.placement, self._server.host
         before = placement.bound_term
-        placement.require(in_transaction=self.in_transaction)
+        if self._session is None or self._session.pipeline is None:  # else its job confirms the leader afterwards
+            placement.require(in_transaction=self.in_transaction)
         if placement.bound_term is None or self._session is None or host is None or host.member is None:
             return
         if placement.bound_term is not before:

@@ -134,6 +134,7 @@ class NodeServer(ServerState, Rounds):
         finally:
             forbid_disk_reads(False)
             thread.may_wait, self._loop_thread = True, 0
+            self.serial.close()
 
     def _run(self, linger_s: float | None) -> None:
         failures = 0
@@ -175,6 +176,8 @@ class NodeServer(ServerState, Rounds):
         elif number == self._woken_number:
             self._woken.recv(RECEIVED_BYTES)
             self._is_woken = False  # after the read, and before the tasks
+            self._tasks += self._later_tasks
+            self._later_tasks.clear()
         elif number == self.changes.waker.read_fd:
             self.changes.waker.rearm()
             self.changes.answer_ended()

@@ -26,6 +26,7 @@ from phantomdb.server.node import gate, unreadable
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.dispatcher import Dispatcher
 from phantomdb.server.node.heartbeats import Heartbeats
+from phantomdb.server.node.mutations import job_for
 
 if TYPE_CHECKING:
     import socket
@@ -257,7 +258,10 @@ class Peer(Sender):
                 return
             self.fast.is_busy = True
             self._begin(call)
-        self._server.submit(self._work, call)
+        if (job := job_for(self._server, self, call)) is None:
+            self._server.submit(self._work, call)
+        else:
+            self._server.serial.submit(job)
 
     def between_calls(self, task: Callable[[], object]) -> None:
         """Has a thread run `task` as if it were the next call, and sends no answer. Any thread may call this."""
@@ -393,19 +397,28 @@ class Peer(Sender):
     def _work(self, first: Message) -> None:
         """In a thread of the pool: run this call and those that arrive meanwhile."""
         call: Message | None = first
-        is_gone = False
         while call is not None:
-            message = self._message(self.answer(call)) if type(call[1]) is str else self._run_task(call[1])
-            with self._sealing, self._mutex:
-                is_last, is_gone = not self._waiting or self._is_gone, self._is_gone
-                if is_last:  # first: the next call may come before _put() returns
-                    self.calls.after_call()
-                    self.fast.is_busy, self._running = False, None
-                if message:
-                    self._put(self._framed(message))
-                call = None if is_last else self._next()
+            call = self._conclude(self._message(self.answer(call)) if type(call[1]) is str else self._run_task(call[1]))
+
+    def go_on(self, answer: Message | None, call: Message) -> None:
+        """Sends the answer of a call that has run in turn; without one, the call takes a thread. Any thread may call
+        this."""
+        if (following := call if answer is None else self._conclude(self._message(answer))) is not None:
+            self._server.submit(self._work, following)
+
+    def _conclude(self, message: bytes) -> Message | None:
+        """Sends the answer of a call that has run in a thread. Returns the next call, which has begun."""
+        with self._sealing, self._mutex:
+            is_last, is_gone = not self._waiting or self._is_gone, self._is_gone
+            if is_last:  # first: the next call may come before _put() returns
+                self.calls.after_call()
+                self.fast.is_busy, self._running = False, None
+            if message:
+                self._put(self._framed(message))
+            call = None if is_last else self._next()
         if is_gone:
-            self.calls.close()
+            self._server.submit(self.calls.close)
+        return call
 
     def _run_task(self, task: Callable[[], object]) -> bytes:
         try:

@@ -219,7 +219,10 @@ class Receipts:
         assert transaction is not None
         try:
             self._write(transaction, answer)
-            transaction.commit()
+            if isinstance(transaction, KeyTransaction):
+                self._session.commit_now(transaction, is_all=answer is not None)
+            else:
+                transaction.commit()
         except RetryableConflict as conflict:
             self._conflict = conflict
             raise

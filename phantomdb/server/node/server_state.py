@@ -17,7 +17,8 @@ from phantomdb.server.node.brief_waits import BriefWaits
 from phantomdb.server.node.changes import Changes
 from phantomdb.server.node.private_port import Holders, PrivatePort
 from phantomdb.server.node.sessions import Sessions
-from phantomdb.server.node.workers import Workers
+from phantomdb.server.requests.serial import SerialExecutor
+from phantomdb.server.requests.workers import Workers
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
@@ -56,6 +57,7 @@ class ServerState:
         database.store.key_names = admission.keys.names
         self.pool = Workers("phantomdb-call")
         self.submit = self.pool.submit
+        self.serial = SerialExecutor(self, self.pool)
         has_replica = has_fast_path and not database.store.is_attached  # a worker's commits wait for it in threads
         self.changes: Changes = Changes(database.store.engine, database.store.replica if has_replica else None)
         member = None if host is None else host.member
@@ -71,6 +73,7 @@ class ServerState:
         self._waker, self._woken = socket.socketpair()
         self._waker.setblocking(False)
         self._tasks: deque[Callable[[], object]] = deque()  # of soon()
+        self._later_tasks: list[Callable[[], object]] = []  # of call_soon()
         self._is_woken = False  # for them, so that the commits of a batch share one wake-up
         self._loop_thread = 0
         self._listeners: dict[int, socket.socket] = {}  # by descriptor; only the loop changes it
@@ -85,6 +88,16 @@ class ServerState:
         if threading.get_ident() != self._loop_thread and not self._is_woken:
             self._is_woken = True
             self._wake()
+
+    def call_soon(self, task: Callable[[], object]) -> None:
+        """Does what soon() does for the next round. It is for the loop's thread."""
+        self._later_tasks.append(task)
+        self._wake()
+
+    @staticmethod
+    def call_soon_threadsafe(deliver: Callable[[], object]) -> None:
+        """Any thread may send the answers of `serial`."""
+        deliver()
 
     def _wake(self) -> None:
         with contextlib.suppress(OSError):  # it is closed, or has enough to read

@@ -101,6 +101,10 @@ class SessionCalls(FileCalls):
     # ---------------------------------------------------------------- transactions
 
     @property
+    def has_session(self) -> bool:
+        return self._session is not None
+
+    @property
     def in_transaction(self) -> bool:
         return self.transaction is not None or (self._session is not None and self._session.in_transaction)
 

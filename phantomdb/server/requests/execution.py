@@ -7,13 +7,12 @@ import time
 from collections.abc import Callable, Hashable, Sequence
 from contextvars import Context, ContextVar
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Generic, TypeVar, cast
 
 from phantomdb.core import context
 from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
-from phantomdb.core.errors import NotLeader
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
-from phantomdb.core.query.sessions.pipelining import Pipeline, settle
+from phantomdb.core.query.sessions.pipelining import Pipeline
 from phantomdb.core.support.budgets import run_within
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
@@ -22,6 +21,7 @@ from phantomdb.server.admission.turns import Turn
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT
 from phantomdb.server.cluster.request_term import Effects, OnlyReads
 from phantomdb.server.requests.idempotency import RECEIPT
+from phantomdb.server.requests.jobs import Job
 from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.users.exposure import EXPOSURE
 from phantomdb.server.users.tickets import open_ticket
@@ -31,13 +31,13 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.authentication import Caller
-    from phantomdb.server.requests.serial import Slice
     from phantomdb.server.requests.sessions import Idle
     from phantomdb.server.routes.leases import Lease
     from phantomdb.server.service import Service
 
 T = TypeVar("T")
 SessionFunction = Callable[["Session"], T]
+PATIENCE_S = 0.05  # after which a request begins to watch its time limit and its client
 # Set for a request that a follower may answer; otherwise None.
 MAX_STALENESS_S: ContextVar[float | None] = ContextVar("max_staleness_s", default=None)
 # Set for a request that a node of a cluster answers. At the leader it runs in this term or not at all.
@@ -182,118 +182,73 @@ class Execution:
                 turn.end()
 
 
-class SerialRun(Pipeline, Generic[T]):
-    """An execution as a job of serial.py. Its work is one transaction. `is_confirmed`: this node has shown that it is
-    up to date; otherwise it leads a cluster, and the majority for a commit of the same group shows it."""
+class SerialRun(Job, Generic[T]):
+    """An execution as a job, for a task that awaits `woken`. The work is one transaction. The job takes a turn only if
+    it steps aside."""
 
-    has_run = is_delivered = needs_settling = False
-    slice: Slice | None = None
+    is_delivered = False
     outcome: asyncio.Future[T | None] | None = None  # for a task that has been woken before the delivery
     _result: T | None = None
-    _error: BaseException | None = None
-    _turn: Turn | None = None
+    _turn: Turn
     _worked_s = 0.0
 
-    def __init__(self, execution: Execution, work: SessionFunction[T], kind: Hashable, is_confirmed: bool) -> None:
-        Pipeline.__init__(self, execution.service.database.store.engine)
-        self._execution, self._work, self.kind, self._is_confirmed = execution, work, kind, is_confirmed
-        self.is_reader = execution.caller.is_reader
+    def __init__(self, execution: Execution, work: SessionFunction[T], kind: Hashable) -> None:
+        service = execution.service
+        turns, is_reader = service.limits.turns, execution.caller.is_reader
+        Job.__init__(self, service.database.store, service.host, execution.term, turns, is_reader, kind)
+        self._execution, self._work = execution, work
         self.woken: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         if execution.ticket is not None:
             execution.ticket.hold()
 
-    @property
-    def _has_written(self) -> bool:
-        return self._execution.effects is not None and self._execution.effects.are_any
-
     def take_result(self) -> T | None:
-        """The result after the delivery; None if the job was declined. Raises the error of the work."""
-        result, error, self._result, self._error = self._result, self._error, None, None
+        """The result after the delivery; None if the job was declined. Raises the job's error."""
+        result, error, self._result, self.error = self._result, self.error, None, None
         if error is not None:
             raise error
         return result
 
-    # ---------------------------------------------------------------- for the executor
-
-    def may_start(self) -> bool:
-        return self._execution.service.limits.turns.has_room(self.is_reader)
-
-    def perform(self) -> None:
-        thread.on_wait, began_s = self._note_wait, time.monotonic()
+    def work(self) -> None:
+        began_s = time.monotonic()
         try:
             self._result = self._execution.run(self._work, self)
-        except BaseException as error:  # noqa: BLE001 - take_result() raises it
-            self._error = error
-        thread.on_wait, self._worked_s, self.has_run = None, time.monotonic() - began_s, True
-        self.needs_settling = not (self._is_confirmed and self.is_settled)
+        finally:
+            self._worked_s = time.monotonic() - began_s
 
     def note_aside(self) -> None:
-        caller = self._execution.caller
-        self._turn = Turn(self._execution.service.limits.turns, caller.is_reader, caller.user and caller.user.subject)
+        user = self._execution.caller.user
+        self._turn = Turn(self.turns, self.is_reader, user and user.subject)
         self._turn.set_blocked(False)
 
-    @staticmethod
-    def settle(jobs: Sequence[SerialRun[Any]]) -> None:
-        if (turn := jobs[0]._turn) is not None:  # then it is alone
-            turn.end()
-        errors = settle(jobs)
-        refusal: Exception | None = None
-        is_confirmed = False  # by a commit or a round that has followed the job
-        for job, error in zip(reversed(jobs), reversed(errors), strict=True):
-            if error is None and job._has_written:
-                is_confirmed = True
-            elif error is None and job.has_run and not (job._is_confirmed or is_confirmed):
-                error = refusal = refusal or job._refusal()
-                is_confirmed = refusal is None
-            if error is not None:
-                job._result, job._error = None, error
+    def note_wait(self, is_blocked: bool) -> None:
+        super().note_wait(is_blocked)
+        self._turn.set_blocked(is_blocked)
+
+    def note_end(self) -> None:
+        self._turn.end()
 
     def deliver(self) -> None:
-        self.is_delivered, self.slice = True, None
+        self.is_delivered = True
         if (ticket := self._execution.ticket) is not None:
             ticket.release(self._worked_s)
         del self._execution, self._work  # a timer keeps the job, and the garbage collector would visit all of this
         if self.outcome is None:
             self.wake()
-        elif self._error is None:
+        elif self.error is None:
             self.outcome.set_result(self.take_result())
         else:
-            self.outcome.set_exception(self._error)
+            self.outcome.set_exception(self.error)
 
     def wake(self) -> None:
         if not self.woken.done():
             self.woken.set_result(None)
 
-    # ---------------------------------------------------------------- for the session
 
-    def note_routine(self, function: Callable[..., object]) -> None:
-        """The function tells more of the job's time than its text, which may have new values each time."""
-        assert self.slice is not None
-        self.kind = function
-        self.slice.note_kind(function)
+def wake_later(jobs: Sequence[Job]) -> None:
+    """Most jobs end within PATIENCE_S, so only after that do their tasks watch time limits and clients."""
 
-    def before_wait(self) -> None:
-        assert self.slice is not None
-        self.slice.step_aside()
+    def wake() -> None:
+        for job in cast("Sequence[SerialRun[object]]", jobs):
+            job.wake()
 
-    def wait(self) -> None:
-        """Side effects follow, so a deposed leader must not go on."""
-        super().wait()
-        if not (self._is_confirmed or self._has_written):
-            self.before_wait()
-            if (refusal := self._refusal()) is not None:
-                raise refusal
-            self._is_confirmed = True
-
-    def _note_wait(self, is_blocked: bool) -> None:
-        self.before_wait()
-        assert self._turn is not None
-        self._turn.set_blocked(is_blocked)
-
-    def _refusal(self) -> Exception | None:
-        """ReadIndex after the read: None if a majority still follows this node in the request's term."""
-        try:
-            term = self._execution.service.require(in_transaction=True)
-        except Exception as error:  # noqa: BLE001 - the client gets it
-            return error
-        return None if term is self._execution.term else NotLeader("the leader was lost while the request ran")
+    asyncio.get_running_loop().call_later(PATIENCE_S, wake)

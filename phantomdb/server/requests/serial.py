@@ -12,52 +12,34 @@ thread, and the next slice takes another.
 
 from __future__ import annotations
 
-import asyncio
 import threading
 from collections import deque
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable
 from contextlib import suppress
+from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core.support.bounded import Bounded
+from phantomdb.server.requests.jobs import Job, settle_group
 
 if TYPE_CHECKING:
-    from phantomdb.server.node.workers import Workers
+    from phantomdb.server.requests.workers import Workers
 
 SLICE_S = 0.002  # after which a slice begins no further job
 STALL_S = 0.004  # for so long the loop waits for a slice
-PATIENCE_S = 0.05  # after which a request begins to watch its time limit and its client
 KINDS_MAX = 1000  # of slow jobs
 MOST_PASSED = 63  # jobs of a kind that step aside at once, after one of them has stalled the loop
 
 
-class Job(Protocol):
-    """A request. `kind` is equal for jobs that are likely to take equally long."""
+class Loop(Protocol):
+    """What the executor needs of an event loop."""
 
-    kind: Hashable
-    is_reader: bool
-    needs_settling: bool  # its outcome must wait for the disk or for other nodes
-    slice: Slice | None
+    def call_soon(self, callback: Callable[[], object], /) -> object:
+        """Has the loop call it after its next look at the sockets."""
 
-    def may_start(self) -> bool:
-        """Whether the limits of the server have room for it, should it step aside."""
-
-    def perform(self) -> None:
-        """Does the work, and keeps the outcome. It raises nothing."""
-
-    def note_aside(self) -> None:
-        """The job goes on beside others. Any thread may call this, once."""
-
-    @staticmethod
-    def settle(jobs: Sequence[Any]) -> None:
-        """Returns when the outcomes of these jobs of its own class may be shown. It raises nothing."""
-
-    def deliver(self) -> None:
-        """Hands over the outcome, in the loop's thread. Without perform(), the job has been declined."""
-
-    def wake(self) -> None:
-        """Called in the loop's thread after PATIENCE_S, also if the job has ended."""
+    def call_soon_threadsafe(self, callback: Callable[[], object], /) -> object:
+        """For the delivery of outcomes. It may raise RuntimeError if the loop has ended."""
 
 
 class SlowKinds:
@@ -80,10 +62,11 @@ class SlowKinds:
 
 
 class SerialExecutor:
-    """The queue of one event loop. Methods are for the loop's thread."""
+    """The queue of one event loop. Methods are for the loop's thread. `on_late` gets the jobs that a slice has left
+    undelivered."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, threads: Workers, slow: SlowKinds) -> None:
-        self.loop, self.threads, self.slow = loop, threads, slow
+    def __init__(self, loop: Loop, threads: Workers, on_late: Callable[[list[Job]], object] | None = None) -> None:
+        self.loop, self.threads, self.slow, self._on_late = loop, threads, SlowKinds(), on_late
         self.queue: deque[Job] = deque()
         self._is_due = False
 
@@ -107,8 +90,13 @@ class SerialExecutor:
         if self._is_due:
             self.loop.call_soon(self._run_slice)
         _deliver(current.ready)
-        if current.late:
-            self.loop.call_later(PATIENCE_S, _wake, current.late)
+        if current.late and self._on_late is not None:
+            self._on_late(current.late)
+
+    def close(self) -> None:
+        """Declines the jobs that wait, when the loop has ended."""
+        while self.queue:
+            self.queue.popleft().deliver()
 
 
 class Slice:
@@ -129,13 +117,15 @@ class Slice:
         queue, slow, job = self._executor.queue, self._executor.slow, self._first
         deadline = monotonic() + SLICE_S
         while True:
-            if has_room := job.may_start():
+            if has_room := job.turns.has_room(job.is_reader):  # for the case that it steps aside
                 job.slice = self
                 if slow.backoffs:
                     self.note_kind(job.kind)
                 job.perform()
+                del job.slice  # or only the garbage collector could free both
             with self._mutex:
                 if self._running is None:
+                    job.note_end()
                     unsettled = [job]
                     break
                 if has_room and slow.backoffs:
@@ -169,16 +159,11 @@ class Slice:
 
     def _finish(self, jobs: list[Job]) -> None:
         if jobs:
-            jobs[0].settle(jobs)
+            settle_group(jobs)
             with suppress(RuntimeError):  # the loop has ended
-                self._executor.loop.call_soon_threadsafe(_deliver, jobs)
+                self._executor.loop.call_soon_threadsafe(partial(_deliver, jobs))
 
 
 def _deliver(jobs: list[Job]) -> None:
     for job in jobs:
         job.deliver()
-
-
-def _wake(jobs: list[Job]) -> None:
-    for job in jobs:
-        job.wake()

@@ -29,9 +29,9 @@ from phantomdb.server.connections import http_config
 from phantomdb.server.ending import GRACE_S, Ending, Server, leave_if_told
 from phantomdb.server.interpreter import tune_for_serving
 from phantomdb.server.node.loop import NodeServer
-from phantomdb.server.node.workers import Workers
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.parts import application
+from phantomdb.server.requests.workers import Workers
 from phantomdb.server.warming import start_duckdb, warm_up
 from phantomdb.server.workers.allowances import SharedAllowances
 from phantomdb.server.workers.forwarding import Forwarding

@@ -210,13 +210,19 @@ def test_a_block_that_has_committed_does_not_run_again_before_its_node_hears_of_
 
 @pytest.mark.parametrize(
     ("is_sharded", "headers", "is_repeated"),
-    [(False, [], True), (True, [], False), (True, [(b"phantom-transaction", b"token")], True)],
+    [
+        (False, [], True),
+        (True, [], False),
+        (True, [(b"phantom-transaction", b"token")], True),
+        (True, [(b"idempotency-key", b"k")], True),
+    ],
 )
 def test_the_log_of_the_root_does_not_prove_that_groups_have_committed_nothing(
     is_sharded: bool, headers: list[tuple[bytes, bytes]], is_repeated: bool
 ) -> None:
     member = cast("Member", SimpleNamespace(is_sharded=is_sharded, has_ended_at=lambda *_: True))
     scope = {"method": "POST", "path": "/import", "headers": headers}
+    scope["state"] = {"headers": {name.decode(): value.decode() for name, value in headers}}
     assert asyncio.run(relay._is_idempotent(member, relay._Attempt("", 1, 1), scope)) == is_repeated
 
 

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import closing, contextmanager
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
@@ -11,8 +14,9 @@ import pytest
 import phantomdb
 from phantomdb import App, Context
 from phantomdb.errors import NotLeader
+from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.requests import serial
-from phantomdb.server.requests.execution import SerialRun
+from phantomdb.server.requests.jobs import Job
 from tests.support.server.gated import GatedDisk
 from tests.support.server.served import client_of
 from tests.support.waiting import PATIENCE_S, until
@@ -29,8 +33,30 @@ TAKE, RUN = "mutation { take }", "mutation ($text: String!) { run(text: $text) }
 CROWD, GLANCE_S = 20, 0.2
 
 
-@pytest.fixture
-def shop(monkeypatch):
+class ByConnect:
+    """What the tests use of an HTTP client, with a connection for each call."""
+
+    def __init__(self, server, url):
+        self.service, self._url = SimpleNamespace(limits=server.admission.programs), url
+
+    def graphql(self, text, /, **variables):
+        with phantomdb.connect(self._url) as db:
+            try:
+                response = db.graphql(text, variables)
+            except phantomdb.errors.PhantomError as error:
+                return error.code
+        return response.errors[0]["extensions"]["code"] if response.errors else response.data.popitem()[1]
+
+
+@contextmanager
+def by_connect(db):
+    with socket.create_server(("127.0.0.1", 0)) as listener, closing(NodeServer(db, [listener])) as server:
+        server.start()
+        yield ByConnect(server, f"phantomdb://127.0.0.1:{listener.getsockname()[1]}/main")
+
+
+@pytest.fixture(params=[client_of, by_connect])
+def shop(request, monkeypatch):
     monkeypatch.setattr(serial, "STALL_S", PATIENCE_S)  # however slow the machine is
     app, disk, seen, announced, may_go_on = App(), GatedDisk(), [], [], threading.Event()
 
@@ -60,7 +86,7 @@ def shop(monkeypatch):
 
     with (
         phantomdb.open("/db", file_system=disk, app=app) as db,
-        client_of(db) as client,
+        request.param(db) as client,
         ThreadPoolExecutor(40) as pool,
     ):
         db.sql(SCHEMA)
@@ -113,7 +139,6 @@ def test_nothing_shows_a_commit_before_it_is_durable(shop):
             assert shop.seen == [98, 98, 98, 97]
             for _ in range(3):
                 assert shop.client.graphql("{ stockById(id: 1) { n } }") == {"n": 99}
-            assert shop.client.rows("SELECT n FROM stock") == [[99]]
             assert shop.db.sql("SELECT n FROM stock").scalar() == 99
             assert next(feed, None) is None
             assert not wait(answers, GLANCE_S).done and not shop.announced
@@ -198,10 +223,10 @@ def test_a_function_that_lingers_holds_up_nobody(shop, computes, monkeypatch):
         shop.send("mutation ($computes: Boolean!) { linger(computes: $computes) }", computes=computes) for _ in "abcd"
     ]
     assert [shop.client.graphql(TAKE) for _ in range(3)] == [98, 97, 96]
-    assert shop.client.service.running >= len(slow)
+    assert shop.client.service.limits.turns.running >= len(slow)
     shop.go_on()
     assert all(answer.result() for answer in slow)
-    until(lambda: shop.client.service.running == 0)
+    until(lambda: shop.client.service.limits.turns.running == 0)
 
 
 def test_a_function_that_waits_for_a_lock_holds_up_nobody_and_takes_no_thread(shop):
@@ -216,15 +241,20 @@ def test_a_function_that_waits_for_a_lock_holds_up_nobody_and_takes_no_thread(sh
 def test_a_deposed_leader_refuses_the_reads_that_no_commit_has_followed_and_no_write_that_it_has_committed(
     shop, monkeypatch
 ):
-    run_slice, make = serial.SerialExecutor._run_slice, SerialRun.__init__
+    run_slice, submit = serial.SerialExecutor._run_slice, serial.SerialExecutor.submit
 
     def when_all_have_come(executor):
-        executor.loop.call_soon(run_slice if len(executor.queue) == 3 else when_all_have_come, executor)
+        executor.loop.call_soon(partial(run_slice if len(executor.queue) == 3 else when_all_have_come, executor))
+
+    def unconfirmed(executor, job):
+        job._is_confirmed = False
+        submit(executor, job)
+        made.append(job)
 
     monkeypatch.setattr(serial, "SLICE_S", PATIENCE_S)
     monkeypatch.setattr(serial.SerialExecutor, "_run_slice", when_all_have_come)
-    monkeypatch.setattr(SerialRun, "__init__", lambda *arguments: (make(*arguments[:-1], False), made.append(1))[0])
-    monkeypatch.setattr(SerialRun, "_refusal", lambda _: NotLeader())
+    monkeypatch.setattr(serial.SerialExecutor, "submit", unconfirmed)
+    monkeypatch.setattr(Job, "_refusal", lambda _: NotLeader())
     made, answers, look = [], [], 'mutation { run(text: "SELECT n FROM stock") }'
     for text in (look, TAKE, look):
         answers.append(shop.pool.submit(shop.client.graphql, text))
@@ -259,7 +289,7 @@ def test_a_slow_function_is_known_whatever_the_text_that_calls_it(monkeypatch):
 
 
 def test_a_full_queue_refuses_at_once_and_readers_leave_room_for_writers():
-    executor = serial.SerialExecutor(None, None, serial.SlowKinds())
+    executor = serial.SerialExecutor(None, None)
     executor.queue += [SimpleNamespace(is_reader=True)] * 3
     assert executor.is_full(3, is_reader=True) and not executor.is_full(3, is_reader=False)
     executor.queue += [SimpleNamespace(is_reader=False)] * 3

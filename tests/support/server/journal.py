@@ -4,11 +4,13 @@ order. The journal that is left then tells whether the history was strictly seri
 from __future__ import annotations
 
 import itertools
+import json
 import threading
 import time
 from collections.abc import Callable, Sequence
+from functools import partial
 from random import Random
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import httpx
 
@@ -53,14 +55,15 @@ class Answered(NamedTuple):
 
 
 class Clients:
-    """Half of them send idempotency keys, and repeat a request until it is answered. `urls` gives the present ones."""
+    """Half of those of HTTP send idempotency keys, and repeat a request until it is answered. `urls` gives the present
+    ones. With `nodes`, further clients use connect(), which repeats by itself."""
 
-    def __init__(self, urls: Callable[[], Sequence[str]], count: int = 8) -> None:
-        self._urls, self._is_over = urls, threading.Event()
+    def __init__(self, urls: Callable[[], Sequence[str]], nodes: str = "") -> None:
+        self._urls, self._nodes, self._is_over = urls, nodes, threading.Event()
         self.answered: list[Answered] = []
         self.refused: set[str] = set()  # the tokens of requests whose error says that they have had no effect
         self.codes: set[str] = set()
-        self._threads = [threading.Thread(target=self._run, args=(number,)) for number in range(count)]
+        self._threads = [threading.Thread(target=self._run, args=(number,)) for number in range(12 if nodes else 8)]
 
     def __enter__(self) -> Clients:
         for thread in self._threads:
@@ -76,22 +79,28 @@ class Clients:
         count = len(self.answered)
         until(lambda: sum(one.has_written for one in self.answered[count:]) >= answers)
 
+    def _post(self, client: httpx.Client, random: Random, has_key: bool, text: str, token: str) -> Any:
+        body, headers = {"query": text, "variables": {"token": token}}, {"Idempotency-Key": token} if has_key else {}
+        try:
+            return client.post(f"{random.choice(self._urls())}/graphql", json=body, headers=headers).json()
+        except httpx.TransportError:
+            return {"error": {"code": "commit_unknown"}}
+
+    @staticmethod
+    def _call(db: Any, text: str, token: str) -> Any:
+        try:
+            return json.loads(db.graphql(text, {"token": token}).json)
+        except phantomdb.errors.PhantomError:
+            return {"error": {"code": "commit_unknown"}}
+
     def _run(self, number: int) -> None:
-        random, has_key = Random(number), number % 2
-        with httpx.Client(timeout=PATIENCE_S, verify=False) as client:
+        random, has_key, is_http = Random(number), number in (1, 3, 5, 7), number < 8
+        with httpx.Client(timeout=PATIENCE_S, verify=False) if is_http else phantomdb.connect(self._nodes) as client:
+            ask = partial(self._post, client, random, has_key) if is_http else partial(self._call, client)
             for token in (f"{number}.{serial}" for serial in itertools.count()):
                 text, began_s = random.choice([APPEND, APPEND, *LOOKS]), time.monotonic()
-                body, headers = (
-                    {"query": text, "variables": {"token": token}},
-                    {"Idempotency-Key": token} if has_key else {},
-                )
                 while not self._is_over.is_set():
-                    try:
-                        answer = client.post(
-                            f"{random.choice(self._urls())}/graphql", json=body, headers=headers
-                        ).json()
-                    except httpx.TransportError:
-                        answer = {"error": {"code": "commit_unknown"}}
+                    answer = ask(text, token)
                     if answer.get("data"):
                         place, _, last = answer["data"]["last"].partition(":")
                         self.answered.append(Answered(began_s, time.monotonic(), int(place), last, text == APPEND))
