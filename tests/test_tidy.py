@@ -48,6 +48,7 @@ BELOW_EXTENSIONS = {
     ),
     "core/_ext/rows/call_checks": ("core.support.system", "core.support.watchdog"),
     "core/_ext/storage/keyspace": ("core.support.blocks",),
+    "core/_ext/storage/transactions/speculation": ("core.errors",),
     "core/_ext/storage/transactions/transaction": ("core.errors",),
     "core/_ext/wire/field_reader": ("core.errors.statements", "core.support.encodings"),
     "core/_ext/wire/field_writer": ("core.errors.statements",),

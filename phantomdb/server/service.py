@@ -60,7 +60,6 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.cluster.view import Host
-    from phantomdb.server.requests.flows import Flow
 
 T = TypeVar("T")
 Left = Callable[[], Coroutine[Any, Any, None]]  # returns when the client is gone
@@ -107,7 +106,7 @@ class Service:
         self.allowances = Allowances(self.options)
         self.leases = Leases(self.limits.transactions, self.callers, self._roll_back)
         self.streams = Quota(Capacity(self.options.results_max), "streams", "--results-max")
-        self.flows: set[Flow[Any]] = set()
+        self.flows: set[Callable[[], None]] = set()  # each ends a Flow that has begun
         self.working: dict[Cancellation, Session] = {}  # the requests that are in a thread
         self.cursors: dict[str, Any] = {}  # results read page by page, by token (pages.py)
         self.subscription_count = 0  # of GraphQL, that are open
@@ -440,8 +439,8 @@ class Service:
         """Rolls back transactions, and waits for running requests, which are cancelled after shutdown_timeout_s. It
         needs no event loop, since a mounted application is closed by whichever thread closes the database."""
         self.is_closing = True
-        for flow in list(self.flows):
-            flow.close()
+        for end_flow in list(self.flows):
+            end_flow()
         sessions = set(self.leases.close())
         busy = sessions.intersection(self.working.copy().values())
         for session in sessions - busy:  # first, since requests may wait for their locks

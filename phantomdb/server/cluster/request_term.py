@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container
 from functools import partial
-from typing import TYPE_CHECKING, Self
+from typing import TYPE_CHECKING, Protocol, Self
 
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, GroupUnavailable, NotLeader
 from phantomdb.core.errors.statements import MemoryBudgetExceeded, StatementCancelled
@@ -15,7 +15,12 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.core.support.cancellation import Cancellation
-    from phantomdb.server.requests.idempotency import Receipt
+
+
+class Receipt(Protocol):
+    """A row that commits with a request's writes (requests/idempotency.py)."""
+
+    def add_to(self, core: TransactionCore, known_answer: bytes | None) -> None: ...
 
 
 class Effects:

@@ -2,14 +2,25 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.server.requests.jobs import Job, may_run_in_turn
 
 if TYPE_CHECKING:
     from phantomdb.protocol.answers import Message
-    from phantomdb.server.node.peer import Peer
+    from phantomdb.server.admission.client import Client
+    from phantomdb.server.node.calls import Calls
     from phantomdb.server.node.server_state import ServerState
+
+
+class Peer(Protocol):
+    """What a job needs of its connection (peer.py)."""
+
+    client: Client
+    calls: Calls
+
+    def answer(self, call: Message) -> Message: ...
+    def go_on(self, answer: Message | None, call: Message) -> None: ...
 
 
 def job_for(server: ServerState, peer: Peer, call: Message) -> Job | None:

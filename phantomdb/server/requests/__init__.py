@@ -7,4 +7,5 @@ jobs.py          such a request, whose outcome waits for the commits that it has
 workers.py       the threads
 idempotency.py   the receipt of a request with an idempotency key
 flows.py         requests whose result comes in pieces
+provider.py      what a request needs of the server
 """

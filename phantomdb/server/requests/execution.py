@@ -31,9 +31,9 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.authentication import Caller
+    from phantomdb.server.requests.provider import Provider
     from phantomdb.server.requests.sessions import Idle
     from phantomdb.server.routes.leases import Lease
-    from phantomdb.server.service import Service
 
 T = TypeVar("T")
 SessionFunction = Callable[["Session"], T]
@@ -50,7 +50,7 @@ class Execution:
 
     _borrowed: tuple[PooledSession, Idle] | None = None
 
-    def __init__(self, service: Service, caller: Caller, lease: Lease | None = None) -> None:
+    def __init__(self, service: Provider, caller: Caller, lease: Lease | None = None) -> None:
         self.service, self.caller, self.lease = service, caller, lease
         self.cancellation, self.ticket = Cancellation(), open_ticket()
         self.max_staleness_s, self.term = MAX_STALENESS_S.get(), TERM.get()
@@ -194,7 +194,7 @@ class SerialRun(Job, Generic[T]):
 
     def __init__(self, execution: Execution, work: SessionFunction[T], kind: Hashable) -> None:
         service = execution.service
-        turns, is_reader = service.limits.turns, execution.caller.is_reader
+        turns, is_reader = service.admission.http.turns, execution.caller.is_reader
         Job.__init__(self, service.database.store, service.host, execution.term, turns, is_reader, kind)
         self._execution, self._work = execution, work
         self.woken: asyncio.Future[None] = asyncio.get_running_loop().create_future()

@@ -83,7 +83,7 @@ class Flow(Generic[T]):
             self._asked.release()
         else:
             self._is_begun = True
-            self._service.flows.add(self)
+            self._service.flows.add(self.close)
             self._service.pool.submit(self._run)
         return await self._service.result_of(
             future, self._cancellation, left, limit_s, may_write=not self._caller.is_reader
@@ -103,7 +103,7 @@ class Flow(Generic[T]):
             self._is_begun = True
             self._end()
         else:
-            self._service.flows.discard(self)
+            self._service.flows.discard(self.close)
             self._asked.release()
 
     # ---- in the thread
@@ -153,6 +153,6 @@ class Flow(Generic[T]):
         self._release()
         if self._place is not None:
             self._place.release()
-        self._service.flows.discard(self)
+        self._service.flows.discard(self.close)
         self._execution.leave()
         self._deliver(last, error)

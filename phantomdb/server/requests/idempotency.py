@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.server.service import Service
+    from phantomdb.server.requests.provider import Provider
 
 HEADER, REPLAYED, KEY_CHARACTERS_MAX = "idempotency-key", "Idempotent-Replayed", 255
 ROUTES = ("/sql", "/graphql", "/collections", "/rows", "/import")  # whose requests change data
@@ -73,7 +73,7 @@ def _owner(caller: Caller) -> bytes:
 class Receipt:
     """That of one copy of a request. A route sets `media_type` if the session's `known_answer` is its whole answer."""
 
-    def __init__(self, service: Service, scope: Scope, caller: Caller, key: str) -> None:
+    def __init__(self, service: Provider, scope: Scope, caller: Caller, key: str) -> None:
         self._service, self._store = service, ReceiptStore.of(service.database.queries)
         self._owner, self._key = _owner(caller), b""
         self._clients_key = key
@@ -158,7 +158,7 @@ class Receipt:
 class Idempotency:
     """The ASGI middleware that sets RECEIPT. It stands behind the relay of a cluster, where the request runs."""
 
-    def __init__(self, app: ASGIApp, service: Service) -> None:
+    def __init__(self, app: ASGIApp, service: Provider) -> None:
         self._app, self._service = app, service
 
     def __call__(self, scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:

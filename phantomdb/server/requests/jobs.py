@@ -8,7 +8,7 @@ of the same group is confirmation enough.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.query.sessions.pipelining import Pipeline, settle
@@ -19,7 +19,13 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.turns import Turns
     from phantomdb.server.cluster.view import Host
-    from phantomdb.server.requests.serial import Slice
+
+
+class Yielding(Protocol):
+    """What a running job needs of its serial.Slice."""
+
+    def step_aside(self) -> None: ...
+    def note_kind(self, kind: Hashable) -> None: ...
 
 
 def may_run_in_turn(store: LocalStore, host: Host | None, term: Term | None) -> bool:
@@ -32,7 +38,7 @@ class Job(Pipeline):
 
     has_run = needs_settling = False  # the outcome must wait for the disk or for other nodes
     error: BaseException | None = None  # of the work, or of the commits that its outcome depends on
-    slice: Slice  # while it runs
+    slice: Yielding  # while it runs
 
     def __init__(
         self, store: LocalStore, host: Host | None, term: Term | None, turns: Turns, is_reader: bool, kind: Hashable

@@ -244,10 +244,10 @@ def test_a_deposed_leader_refuses_the_reads_that_no_commit_has_followed_and_no_w
     run_slice, submit = serial.SerialExecutor._run_slice, serial.SerialExecutor.submit
 
     def when_all_have_come(executor):
-        executor.loop.call_soon(partial(run_slice if len(executor.queue) == 3 else when_all_have_come, executor))
+        executor.loop.call_soon(partial(run_slice if len(made) >= 3 else when_all_have_come, executor))
 
     def unconfirmed(executor, job):
-        job._is_confirmed = False
+        job._is_confirmed = len(made) >= 3
         submit(executor, job)
         made.append(job)
 
@@ -258,8 +258,10 @@ def test_a_deposed_leader_refuses_the_reads_that_no_commit_has_followed_and_no_w
     made, answers, look = [], [], 'mutation { run(text: "SELECT n FROM stock") }'
     for text in (look, TAKE, look):
         answers.append(shop.pool.submit(shop.client.graphql, text))
-        until(lambda: len(made) == len(answers))
-    assert [answer.result() for answer in answers] == [99, 98, "not_leader"]
+        until(lambda: len(made) >= len(answers))
+    is_repeated = isinstance(shop.client, ByConnect)  # connect() sends a refused call again
+    assert [answer.result() for answer in answers] == [99, 98, 98 if is_repeated else "not_leader"]
+    assert len(made) == 3 + is_repeated
 
 
 def test_a_kind_that_stalls_the_loop_again_and_again_is_seldom_tried():

@@ -1,5 +1,5 @@
-"""Commit pipelining with speculative reads (Johnson et al., "Aether", 2010): the thread that has logged a commit runs the
-next transaction instead of waiting for the disk, and that transaction sees the commit.
+"""Commit pipelining with speculative reads (Johnson et al., "Aether", 2010): the thread that has logged a commit runs
+the next transaction instead of waiting for the disk, and that transaction sees the commit.
 
     log      ... c1 | c2  c3  c4           c2 to c4 are validated, logged and in the memtables
                     '-- visible_ts         all other readers and all feeds stop here
