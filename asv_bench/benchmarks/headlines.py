@@ -19,6 +19,7 @@ ARGUMENTS = {  # by script
     "embedded.everyday": "--rows 100000",
     "analytics.tpch": "--scale 1",
     "peers.documents": "--runs 1 --wait 2 --max-foreign inf",
+    "graphql.backend": "--seconds 3",
     "graphql.over_http": "--seconds 2",
     "peers.search": "vectors --engines phantomdb --runs 1 --budget 1",
     "peers.kv": "--phases main --scale 0.2 --wait 2 --max-foreign inf",

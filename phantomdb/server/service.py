@@ -334,7 +334,7 @@ class Service:
         loop, executor = asyncio.get_running_loop(), getattr(self._of_loop, "executor", None)
         if executor is None or executor.loop is not loop:
             executor = self._of_loop.executor = SerialExecutor(loop, self._slice_threads, wake_later)
-        if executor.is_full(self._queued_max, execution.caller.is_reader):
+        if executor.refuses(self._queued_max, execution.caller.is_reader):
             raise Overloaded
         execution.cancellation.deadline = time.monotonic() + limit_s
         executor.submit(job := SerialRun(execution, work, kind))

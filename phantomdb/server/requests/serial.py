@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
 SLICE_S = 0.002  # after which a slice begins no further job
 STALL_S = 0.004  # for so long the loop waits for a slice
+SHARE_IF_FULL = 8  # the time of slices, as a multiple of the loop's own, while requests are refused
 KINDS_MAX = 1000  # of slow jobs
 MOST_PASSED = 63  # jobs of a kind that step aside at once, after one of them has stalled the loop
 
@@ -68,27 +69,43 @@ class SerialExecutor:
     def __init__(self, loop: Loop, threads: Workers, on_late: Callable[[list[Job]], object] | None = None) -> None:
         self.loop, self.threads, self.slow, self._on_late = loop, threads, SlowKinds(), on_late
         self.queue: deque[Job] = deque()
-        self._is_due = False
+        self._due_since: float | None = None  # when the loop was asked to run slices
+        self._share = 1
 
-    def is_full(self, most: int, is_reader: bool) -> bool:
+    def refuses(self, most: int, is_reader: bool) -> bool:
         """Whether `most` jobs wait. Those of readers do not count against a writer."""
-        return len(self.queue) >= most and (is_reader or sum(not job.is_reader for job in self.queue) >= most)
+        if len(self.queue) < most or not (is_reader or sum(not job.is_reader for job in self.queue) >= most):
+            return False
+        self._share = SHARE_IF_FULL
+        return True
 
     def submit(self, job: Job) -> None:
         """The job runs after this round of the loop, together with the others that the round has read."""
         self.queue.append(job)
-        if not self._is_due:
-            self._is_due = True
-            self.loop.call_soon(self._run_slice)
+        if self._due_since is None:
+            self._due_since = monotonic()
+            self.loop.call_soon(self._run_slices)
+
+    def _run_slices(self) -> None:
+        """Fair sharing: the queue gets as much time as the loop's round has taken. Otherwise a flood of reads or of
+        refusals would leave it one slice in each long round."""
+        assert self._due_since is not None
+        now = monotonic()
+        deadline, self._share = now + self._share * (now - self._due_since), 1
+        try:
+            self._run_slice()
+            while self.queue and monotonic() + SLICE_S < deadline:
+                self._run_slice()
+        finally:
+            self._due_since = monotonic() if self.queue else None
+            if self.queue:
+                self.loop.call_soon(self._run_slices)
 
     def _run_slice(self) -> None:
         current = Slice(self, self.queue.popleft())
         self.threads.submit(current.run)
         if not current.is_over.acquire(timeout=STALL_S):
             current.step_aside(has_stalled=True)
-        self._is_due = bool(self.queue)
-        if self._is_due:
-            self.loop.call_soon(self._run_slice)
         _deliver(current.ready)
         if current.late and self._on_late is not None:
             self._on_late(current.late)

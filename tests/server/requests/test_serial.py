@@ -241,10 +241,10 @@ def test_a_function_that_waits_for_a_lock_holds_up_nobody_and_takes_no_thread(sh
 def test_a_deposed_leader_refuses_the_reads_that_no_commit_has_followed_and_no_write_that_it_has_committed(
     shop, monkeypatch
 ):
-    run_slice, submit = serial.SerialExecutor._run_slice, serial.SerialExecutor.submit
+    run_slices, submit = serial.SerialExecutor._run_slices, serial.SerialExecutor.submit
 
     def when_all_have_come(executor):
-        executor.loop.call_soon(partial(run_slice if len(made) >= 3 else when_all_have_come, executor))
+        executor.loop.call_soon(partial(run_slices if len(made) >= 3 else when_all_have_come, executor))
 
     def unconfirmed(executor, job):
         job._is_confirmed = len(made) >= 3
@@ -252,7 +252,7 @@ def test_a_deposed_leader_refuses_the_reads_that_no_commit_has_followed_and_no_w
         made.append(job)
 
     monkeypatch.setattr(serial, "SLICE_S", PATIENCE_S)
-    monkeypatch.setattr(serial.SerialExecutor, "_run_slice", when_all_have_come)
+    monkeypatch.setattr(serial.SerialExecutor, "_run_slices", when_all_have_come)
     monkeypatch.setattr(serial.SerialExecutor, "submit", unconfirmed)
     monkeypatch.setattr(Job, "_refusal", lambda _: NotLeader())
     made, answers, look = [], [], 'mutation { run(text: "SELECT n FROM stock") }'
@@ -293,6 +293,26 @@ def test_a_slow_function_is_known_whatever_the_text_that_calls_it(monkeypatch):
 def test_a_full_queue_refuses_at_once_and_readers_leave_room_for_writers():
     executor = serial.SerialExecutor(None, None)
     executor.queue += [SimpleNamespace(is_reader=True)] * 3
-    assert executor.is_full(3, is_reader=True) and not executor.is_full(3, is_reader=False)
+    assert executor.refuses(3, is_reader=True) and not executor.refuses(3, is_reader=False)
     executor.queue += [SimpleNamespace(is_reader=False)] * 3
-    assert executor.is_full(3, is_reader=False)
+    assert executor.refuses(3, is_reader=False)
+
+
+@pytest.mark.parametrize(("round_slices", "has_refused", "slices"), [(0, False, 1), (5, False, 5), (5, True, 40)])
+def test_the_queue_gets_its_share_of_a_long_round(monkeypatch, round_slices, has_refused, slices):
+    clock, due = [0], []
+    monkeypatch.setattr(serial, "monotonic", lambda: clock[0])
+    monkeypatch.setattr(serial, "SLICE_S", 10)
+
+    def run_slice(executor):
+        executor.queue.popleft()
+        clock[0] += 10
+
+    monkeypatch.setattr(serial.SerialExecutor, "_run_slice", run_slice)
+    executor = serial.SerialExecutor(SimpleNamespace(call_soon=due.append), None)
+    for _ in range(100):
+        executor.submit(SimpleNamespace(is_reader=False))
+    assert executor.refuses(100 if has_refused else 101, is_reader=False) == has_refused
+    clock[0] += 10 * round_slices + 1
+    due.pop()()
+    assert len(executor.queue) == 100 - slices and len(due) == 1
