@@ -343,8 +343,8 @@ class Importer:
         self.choose(fields)
         names = self.targets
         declared = dict(item.partition("=")[::2] for item in job.types)
-        if unknown := next((name for name in (*declared, *job.primary_key) if name not in names), None):
-            raise UndefinedColumn(f'there is no column "{unknown}"; the file has {", ".join(names)}')
+        if unknown := [name for name in (*declared, *job.primary_key) if name not in names]:
+            raise UndefinedColumn(f'there is no column "{unknown[0]}"; the file has {", ".join(names)}')
         types = dict(zip(names, self.look([self.type_named(declared.get(name)) for name in names]), strict=True))
         parts = [f"{quote_ident(name)} {declared.get(name) or types[name]}" for name in names]
         self.types, self.key = types, job.primary_key or source.key_among(names)
@@ -367,8 +367,8 @@ class Importer:
         if not names:
             self.fields, self.targets = list(range(len(fields))), list(fields)
         elif source.kind in ("jsonl", "parquet", "arrow", "sqlite"):
-            if unknown := next((name for name in names if name not in source.names and name not in fields), None):
-                raise UndefinedColumn(f'the file has no column "{unknown}"; it has {", ".join(source.names)}')
+            if unknown := [name for name in names if name not in source.names and name not in fields]:
+                raise UndefinedColumn(f'the file has no column "{unknown[0]}"; it has {", ".join(source.names)}')
             self.fields = [source.names.index(name) if name in source.names else fields.index(name) for name in names]
             self.targets = names
             source.unused = [name for position, name in enumerate(source.names) if position not in self.fields]

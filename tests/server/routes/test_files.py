@@ -34,6 +34,12 @@ def test_an_upload_is_previewed_and_makes_a_table(client: Client) -> None:
     assert load(client, FILE, 400, table="fruit")["error"]["code"] == "duplicate_table"
 
 
+@pytest.mark.parametrize("option", [{"columns": "a,"}, {"type": "=text"}])
+def test_an_empty_name_is_that_of_no_column(client: Client, option: dict[str, Any]) -> None:
+    error = load(client, b'{"a": 1}\n', 400, table="unnamed", format="jsonl", **option)["error"]
+    assert error["code"] == "undefined_column" and 'column ""' in error["message"]
+
+
 def test_an_upload_is_appended_to_an_existing_table(client: Client) -> None:
     data = b"id,day\n1,01/02/2024\n"
     assert "use dates=dmy or dates=mdy" in load(client, data, 422, table="there", mode="append")["error"]["message"]

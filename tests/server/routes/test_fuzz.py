@@ -86,6 +86,13 @@ def damaged(data: bytes, choose: random.Random) -> bytes:
     return data[:start] + choose.randbytes(len(piece)) + rest
 
 
+def without_tuple(schema: dict[str, Any]) -> dict[str, Any]:
+    """schemathesis rewrites a response's `prefixItems` into a form that its own validator refuses."""
+    if "prefixItems" in schema:
+        schema["items"] = {"anyOf": schema.pop("prefixItems")}
+    return schema
+
+
 class Sender:
     """Sends cases and what is made of them, and looks at the answers."""
 
@@ -159,7 +166,9 @@ def test_random_requests_get_well_formed_answers() -> None:
         def send(case: schemathesis.Case) -> None:
             sender.send(case)
 
-        schema = schemathesis.openapi.from_url(f"{sender.address}/openapi.json")
+        description = json.loads(client.get("/openapi.json").content)
+        description["components"] = json.loads(json.dumps(description["components"]), object_hook=without_tuple)
+        schema = schemathesis.openapi.from_dict(description)
         operations = [found.ok() for found in schema.get_all_operations()]
         for number in count():
             for operation in operations:
