@@ -216,8 +216,7 @@ class TimedHttpProtocol(asyncio.Protocol):
         if self.transport.get_protocol() is not self:  # a WebSocket's protocol has taken over
             self._forget()
         elif not self._heads.pending_bytes:
-            if self._head_timer is not None:
-                self._stop_head_timer()
+            self._stop_head_timer()
         elif self._heads.pending_bytes > HEAD_BYTES_MAX:
             self.transport.abort()
         elif self._head_timer is None:

@@ -196,10 +196,8 @@ class Service:
 
     def budget(self, caller: Caller) -> Budget | None:
         """The budget of memory for the request of the calling task."""
-        return self.own_budget(caller) if (ticket := open_ticket()) is None else ticket.budget
-
-    def own_budget(self, caller: Caller) -> Budget | None:
-        """The same for work without a ticket."""
+        if (ticket := open_ticket()) is not None:
+            return ticket.budget
         return None if (memory_bytes := self.memory_bytes(caller)) is None else Budget(memory_bytes)
 
     async def admit(self, request: Request) -> Caller:

@@ -320,9 +320,8 @@ class MutationWriter:
         for wanted in actions.get("connect") or ():
             self._step()
             key, child = self._one(target, wanted)
-            if (new := columns_of(target).changed(child, link)) == list(
-                child
-            ):  # connected already, whether or not this is done
+            new = columns_of(target).changed(child, link)
+            if new == list(child):  # connected already, whether or not this is done
                 self._statement.writer(target.table.id).update(key, child, new)
             elif self._replaced(target, key, child, link) is None:
                 raise RowNotWanted(table=target.table.name)

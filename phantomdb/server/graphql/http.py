@@ -90,9 +90,8 @@ class GraphqlEndpoint:
         request, state, service = Request(scope, receive), scope["state"], self._service
         accept, is_post = state["headers"].get("accept", ""), scope["method"] == "POST"
         if scope["method"] == "GET" and "text/html" in accept and _asks_for_page(request):
-            await RedirectResponse("../graphiql" if scope["path"].endswith("/") else "graphiql", 303)(
-                scope, receive, send
-            )
+            page = RedirectResponse("../graphiql" if scope["path"].endswith("/") else "graphiql", 303)
+            await page(scope, receive, send)
             return
         media_type = answer_type(accept)
         try:
@@ -104,14 +103,9 @@ class GraphqlEndpoint:
             if isinstance(operation, list):
                 response = await self._batch(request, operation)
             else:
-                if (
-                    is_post
-                    and "offer" in state
-                    and (slot := self._requests.hash_slot_of(caller, operation)) is not None
-                ):
-                    state["offer"](
-                        slot, False
-                    )  # to the relay of a sharded cluster, which raises if another node answers
+                offer = state.get("offer") if is_post else None
+                if offer is not None and (slot := self._requests.hash_slot_of(caller, operation)) is not None:
+                    offer(slot, False)  # to the relay of a sharded cluster, which raises if another node answers
                 if (receipt := RECEIPT.get()) is not None and media_type != EVENTS:
                     receipt.media_type = media_type
                 begun = await self._requests.begin(partial(service.run, request), caller, operation, may_change=is_post)

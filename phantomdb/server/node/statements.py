@@ -94,9 +94,8 @@ class Statements:
             if (order := sql._orders.get(text)) is None:
                 return
             values_of = partial(_in_order, order.keys, type(parameters), len(parameters))
-            prepared = (
-                None if (values := values_of(parameters)) is None else sql.cached(cast("str", order), values)
-            )  # its key
+            values = values_of(parameters)
+            prepared = None if values is None else sql.cached(cast("str", order), values)  # the order is its key
         if prepared is None or not prepared.may_run_inline:
             return
         if not self.takes_json_text and prepared.effects.may_write and document_rows(result.types) is not None:

@@ -56,7 +56,7 @@ class Execution:
         self.max_staleness_s, self.term = MAX_STALENESS_S.get(), TERM.get()
         self._address, self._trace_parent, self._target = ADDRESS.get(), TRACE_PARENT.get(), TARGET.get()
         self._schemas = None if caller.user is None else EXPOSURE.get().schemas
-        self._budget = service.own_budget(caller) if self.ticket is None else self.ticket.budget
+        self._budget = service.budget(caller)
         self._receipt = RECEIPT.get()
         self.effects: Effects | None = None  # of its run
         if lease is not None:
