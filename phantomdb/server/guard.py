@@ -85,7 +85,12 @@ class Guard:
             except Overloaded as error:
                 state["caller"] = error
         # The body may be a file for /import, wherever the server is mounted.
-        if scope["path"].endswith("/import") and isinstance(caller, Caller) and not is_reader:
+        if (
+            scope["method"] == "POST"
+            and scope["path"].endswith("/import")
+            and isinstance(caller, Caller)
+            and not is_reader
+        ):
             exchange = _Exchange(scope, receive, send, service.options.file_bytes_max, service.options.file_timeout_s)
         else:
             exchange = _Exchange(scope, receive, send, service.limits.message_bytes, service.options.body_timeout_s)

@@ -110,11 +110,10 @@ class Relay:
     def __call__(self, scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:
         if scope["type"] == "lifespan":
             return self._app(scope, receive, partial(self._send_of_lifespan, send))
-        if (member := self._host.member) is None:
-            return self._app(scope, receive, send)
         MAX_STALENESS_S.set(None)  # a request may inherit the context of the one before it
         TERM.set(None)
-        if (path := scope["path"]) in OWN or path.startswith("/console/"):
+        member, path = self._host.member, scope["path"]
+        if member is None or path in OWN or path.startswith("/console/"):
             return self._app(scope, receive, send)
         return self._relay(member, scope, receive, send)
 

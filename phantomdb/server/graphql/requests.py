@@ -135,7 +135,7 @@ class GraphqlRequests:
         subscriptions: list[Subscription[Any]] = []
         is_abandoned, is_stored_only = False, self._is_stored_only()
         arguments = request.query, request.variables, request.operation_name, request.extensions
-        kind = hash((request.query, request.operation_name)) if request.query else repr(request.extensions)
+        kind = hash((request.query or repr(request.extensions), request.operation_name))  # a cache keeps it
         is_mutation = request.query is not None and request.query.startswith("mutation")
 
         def at_once(session: Session) -> GraphqlResult | None:

@@ -62,3 +62,4 @@ def test_a_file_may_be_larger_than_other_bodies() -> None:
         answer = client.post("/import?table=other&file=a.csv", content=text * 2, headers=headers)
         assert answer.status_code == 413
         assert client.post("/sql", json={"sql": "SELECT 1 --" + "x" * 1000}).status_code == 413
+        assert client.put("/collections/note/import", json={"text": "x" * 1000}).status_code == 413
