@@ -14,11 +14,12 @@ from contextlib import contextmanager
 
 class _Thread(threading.local):
     """The hooks of one thread. `check` raises if the work of this thread must stop. `on_wait` gets True when a wait
-    begins, and False when it ends; it must not block. `may_wait` is false in a thread that serves many clients: it
-    leaves to others whatever needs an answer from another node."""
+    begins, and False when it ends; it must not block. `step_aside` is set while other requests wait for this one.
+    `may_wait` is false in a thread that serves many clients: it leaves to others whatever needs another node."""
 
     check: Callable[[], None] | None = None
     on_wait: Callable[[bool], None] | None = None
+    step_aside: Callable[[], None] | None = None
     may_wait = True
 
 
@@ -32,9 +33,16 @@ def check() -> None:
         thread.check()
 
 
+def step_aside() -> None:
+    """Cooperative yield before a wait or long work: a server that runs requests in turn goes on with the next."""
+    if thread.step_aside is not None:
+        thread.step_aside()
+
+
 @contextmanager
 def waiting() -> Iterator[None]:
     """Marks a wait for a lock, or for changes that others make."""
+    step_aside()
     on_wait, number = thread.on_wait, threading.get_ident()
     if on_wait is not None:
         on_wait(True)

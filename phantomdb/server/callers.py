@@ -18,7 +18,7 @@ import ipaddress
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from contextvars import ContextVar
-from functools import lru_cache
+from functools import lru_cache, partial
 from importlib.util import find_spec
 from typing import TYPE_CHECKING
 from urllib.parse import unquote, urlsplit
@@ -36,13 +36,12 @@ from phantomdb.server.users.exposure import Exposure
 from phantomdb.server.users.user import anonymous, is_users_role
 
 if TYPE_CHECKING:
-    from concurrent.futures import Executor
-
     from starlette.types import Scope
 
     from phantomdb.core.catalog.storage import CatalogCache
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.options import ServerOptions
+    from phantomdb.server.requests.workers import Workers
     from phantomdb.server.users.login import Login
     from phantomdb.server.users.tokens import Tokens
 
@@ -162,9 +161,7 @@ def run_as(caller: Caller, headers: Mapping[str, str]) -> Caller | PhantomError:
 class Callers:
     """The admission's keys, for the event loop. Keys are checked in `pool`. `catalogs` has the roles of tokens."""
 
-    def __init__(
-        self, admission: Admission, pool: Executor, catalogs: CatalogCache, login: Login | None = None
-    ) -> None:
+    def __init__(self, admission: Admission, pool: Workers, catalogs: CatalogCache, login: Login | None = None) -> None:
         self._catalogs, self._login = catalogs, login
         self._admission, self._keys, self._pool = admission, admission.keys, pool
         self.knows, self.require = self._keys.knows, self._keys.require
@@ -230,9 +227,9 @@ class Callers:
 
     async def by_key(self, text: str) -> Caller:
         """Raises the errors of Authenticator.by_key()."""
-        return self._keys.at_once(text) or await asyncio.get_running_loop().run_in_executor(
-            self._pool, self._keys.by_key, text
-        )
+        if (caller := self._keys.at_once(text)) is not None:
+            return caller
+        return await asyncio.wrap_future(self._pool.start(partial(self._keys.by_key, text)))
 
     def watch(self, caller: Caller, end: Callable[[], object]) -> Callable[[], None]:
         """Call `end` in the event loop soon after the caller is no longer admitted, unless the returned function was

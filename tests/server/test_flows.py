@@ -35,7 +35,7 @@ def client() -> Iterator[Client]:
 
 def is_idle(client: Client) -> bool:
     """Nothing runs, and no stream is open."""
-    return client.service.running == 0 and len(client.service.flows) <= len(client.service.cursors)
+    return client.service.running == 0 and len(client.service.flows) <= len(client.service.results)
 
 
 def pages(client: Client, text: str, limit: int) -> Iterator[list[list[object]]]:
@@ -194,7 +194,7 @@ def test_a_transaction_serves_one_request_at_a_time_and_ends_with_its_lease(clie
     thread.join()
     assert (busy.status_code, busy.json()["error"]["code"], statuses) == (409, "transaction_busy", [200])
     assert client.rows("SELECT 1", headers=headers) == [[1]]  # it does not run out while it is used
-    until(lambda: not len(client.service.leases))
+    until(lambda: not len(client.service.transactions.leases))
     assert end(client, headers, "commit").status_code == 404
     assert client.rows("SELECT t FROM number WHERE n = 2") == [["x2"]]
 
@@ -218,7 +218,7 @@ def test_concurrent_begins_beyond_the_limit_get_503() -> None:
     with served("", transactions_max=5, threads=8) as client, ThreadPoolExecutor(20) as pool:
         client.rows("SELECT 1")
         found = list(pool.map(lambda _: client.post("/transactions").status_code, range(60)))
-        assert sorted(set(found)) == [201, 503] and found.count(201) == len(client.service.leases) == 5
+        assert sorted(set(found)) == [201, 503] and found.count(201) == len(client.service.transactions.leases) == 5
 
 
 # -------------------------------------------------------------------- connections

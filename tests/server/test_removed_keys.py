@@ -148,7 +148,7 @@ def test_a_removed_key_ends_its_transactions(client: Client, folder: Path) -> No
     again = {**key, "authorization": f"Bearer {keys.add(folder, 'leaver', Role.READER)}"}
     assert client.sql("SELECT 1", headers=again, status=404)["code"] == "not_found"
     client.sql("UPDATE item SET name = 'free' WHERE id = 1", headers=headers(folder, "stayer"))
-    until(lambda: len(client.service.leases) == 0)  # its end is told to the event loop
+    until(lambda: len(client.service.transactions.leases) == 0)
 
 
 def test_a_removed_key_stops_its_running_statements(client: Client, folder: Path) -> None:

@@ -7,7 +7,7 @@ from typing_extensions import Buffer
 
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.core.query.sessions.state import Commits
+from phantomdb.core.query.sessions.state import Commits, SessionState
 
 _T = TypeVar("_T")
 
@@ -31,7 +31,8 @@ class LoneChanges:
         argument: _T,
         refusals: tuple[type[BaseException], ...],
         commits: Commits | None,
+        served: SessionState | None = None,
     ) -> Any:
         """Returns apply(transaction, argument) once the transaction is committed or `commits` has taken it over. None:
         nothing was written, because `apply` returned None or raised one of `refusals`, or because of a conflict or a
-        change of the catalog. `fences`: see begin()."""
+        change of the catalog. `fences`: see begin(). `served`: the session, if the change is part of a request."""

@@ -77,15 +77,14 @@ cdef class LoneChanges:
         return TransactionCore(self.engine, serializable, 0, self.limit_bytes)
 
     def run(self, bint serializable, bytes version not None, tuple fences not None, apply, argument,
-            tuple refusals not None, commits):
-        """Returns apply(transaction, argument) once the transaction is committed or `commits` has taken it over. None:
-        nothing was written, because `apply` returned None or raised one of `refusals`, or because of a conflict or a
-        change of the catalog. `fences`: see begin()."""
+            tuple refusals not None, commits, served=None):
         cdef TransactionCore core = None
         cdef object result = None
         cdef bytes fence
         try:
             core = self.begin(serializable)
+            if served is not None and served.pipeline is not None:
+                served.pipeline.begin(core)
             if is_fenced(core, version, <bytes> fences[0]):
                 for fence in fences[1:]:
                     remember(core, PyBytes_AS_STRING(fence), PyBytes_GET_SIZE(fence),
@@ -96,8 +95,11 @@ cdef class LoneChanges:
         finally:
             if result is None and core is not None:
                 core.rollback()
-        if result is None or not ((commits is not None and commits.take(core, is_all=True)) or core.commit_now()):
+        if result is None:
             return None
+        if commits is None or not commits.take(core, is_all=True):
+            if not (core.commit_now() if served is None else served.commit_direct(core)):
+                return None
         self.previous = core                                # it may still be open if `commits` has taken it over
         return result
 

@@ -11,50 +11,47 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.transactions.speculation import Speculation, settle
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, VERSION_KEY
+from phantomdb.core.storage.transactions import KeyTransaction
+from phantomdb.core.support.stopping import step_aside
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.transactions import KeyTransaction
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 __all__ = ["Pipeline", "settle"]
 _CATALOG_VERSION = bytes([CATALOG_PREFIX]) + VERSION_KEY
 
 
 class Pipeline(Speculation):
-    """For one request of one transaction, with its attempts. A server overrides the last three methods."""
+    """For one request. Only its last commit may be left to settle(): a further transaction waits for the one before."""
 
     has_written = False  # a commit with writes has returned
 
-    def begin(self, transaction: KeyTransaction) -> None:
+    def begin(self, core: TransactionCore) -> None:
         """Called before the first read. Sessions share catalogs and plans, so a definition is never read early."""
-        if self.has_commit:
-            self.wait()
-        self.read_ahead(transaction.core, _CATALOG_VERSION)
+        self.read_ahead(core, _CATALOG_VERSION)
 
-    def commit(self, transaction: KeyTransaction, *, is_all: bool) -> None:
-        """Commits as the transaction's own method does. `is_all`: no work follows that needs the commit to be durable.
+    def commit(self, transaction: KeyTransaction | TransactionCore) -> None:
+        """Commits as the transaction's own method does, but may return before the commit is durable.
 
         A transaction with locks keeps them until its commit is visible, so that their next holder sees the commit."""
-        holder, has_writes = transaction.holder, transaction.core.write_count > 0
-        if not has_writes:
-            transaction.commit()
-        elif holder.number or holder.held or transaction._changes_catalog:
-            self.before_wait()
-            transaction.commit()
-        elif not self.log_commit(transaction):
+        if isinstance(transaction, KeyTransaction):
+            core, holder = transaction.core, transaction.holder
+            must_wait = holder.number or holder.held or transaction._changes_catalog
+        else:
+            core, must_wait = transaction, False
+        has_writes = core.write_count > 0
+        if has_writes and must_wait:
+            step_aside()
+        if must_wait or not (has_writes and self.log_commit(core)):
             transaction.commit()
         self.has_written |= has_writes
-        if not is_all:
-            self.wait()
 
     def wait(self) -> None:
         """Returns when the result may be shown. Raises the error of settle()."""
         if not self.is_settled:
-            self.before_wait()
+            step_aside()
             if (error := settle([self])[0]) is not None:
                 raise error
 
     def note_routine(self, function: Callable[..., object]) -> None:
         """Called before the transaction of a program's function."""
-
-    def before_wait(self) -> None:
-        """Called before the thread waits for the disk."""

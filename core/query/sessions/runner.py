@@ -202,8 +202,7 @@ class StatementRunner:
         session, state = self._session, self._state
         if writes and state.is_declared_read_only:
             raise ReadOnlyTransaction
-        if session.commits is not None:
-            session.commits.begin()
+        session.complete_commit()
         whole, notice_count = partial(self._run_to_commit, work, writes, repetition), len(session.notices)
         holds, session.has_row_work = session.is_repeated and session.has_row_work, False
         tries: Tries | None = None
@@ -258,7 +257,7 @@ class StatementRunner:
         # A single statement that is retried after each conflict satisfies "read committed" at either level.
         transaction = KeyTransaction(state.store, None, "serializable" if holds or is_serializable else "snapshot")
         if writes and not holds and session.pipeline is not None:
-            session.pipeline.begin(transaction)
+            session.pipeline.begin(transaction.core)
         rows = session.all_rows_of(transaction, is_own=True)
         if not is_serializable and session.identity.may_write:
             rows.begin_locking_tables()

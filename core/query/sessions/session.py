@@ -303,8 +303,7 @@ class Session(SessionState):
         state = self.transaction_state
         if state.transaction is not None:
             raise InvalidTransactionState("there is already a transaction in progress")
-        if self.commits is not None:
-            self.commits.begin()
+        self.complete_commit()
         settings = self.settings
         if read_only is None:
             read_only = settings.values.get("default_transaction_read_only") == "on"
@@ -370,8 +369,8 @@ class Session(SessionState):
         transaction = KeyTransaction(self._tables.store, None, isolation, None, as_of)
         if not is_optimistic and self.identity.may_write:  # a reader holds up nobody
             transaction.begin_waiting()
-        elif self.pipeline is not None:
-            self.pipeline.begin(transaction)
+        elif is_optimistic and self.pipeline is not None:  # that of BEGIN may outlast the request
+            self.pipeline.begin(transaction.core)
         holder = transaction.holder
         transaction.is_programs, holder.thread = is_optimistic, get_ident()
         rows = self._start(transaction)

@@ -23,6 +23,7 @@ from phantomdb.core._ext.sessions.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.context import WITHOUT_TRANSACTION, Configuration, Sequences, StatementContext
+from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import ReadOnlyTransaction
 from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
@@ -32,6 +33,7 @@ from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.support.stopping import step_aside
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.temporary import TemporaryObjects
 
@@ -305,16 +307,36 @@ class SessionState(SessionFields):
         transaction = self.transaction_state.transaction
         return self.settings.default_isolation if transaction is None else transaction.isolation
 
-    def commit_now(self, transaction: KeyTransaction, *, is_all: bool) -> None:
-        """Commits its own transaction, through the `pipeline` if there is one. `is_all`: as there."""
-        if self.pipeline is None:
+    def complete_commit(self) -> None:
+        """Called before a transaction begins: it must see the session's last commit, which a server may have deferred.
+        May raise RetryableConflict."""
+        if self.commits is not None:
+            self.commits.begin()
+        if self.pipeline is not None and self.pipeline.has_commit:
+            self.pipeline.wait()
+
+    def commit_now(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> None:
+        """Commits its own transaction, through the `pipeline` if there is one. `is_all`: no work follows that needs the
+        commit to be durable."""
+        if (pipeline := self.pipeline) is None:
+            core = transaction.core if isinstance(transaction, KeyTransaction) else transaction
+            if core.write_count and self.within is not None:
+                step_aside()
             transaction.commit()
+            return
+        pipeline.commit(transaction)
         # An advisory lock may guard the commit, and temporary objects are dropped by a further transaction.
-        elif is_all and not (self.advisory_holder.holds_any or self.temporary.are_used):
-            self.pipeline.commit(transaction, is_all=True)
-        else:
-            self.pipeline.commit(transaction, is_all=False)
+        if not is_all or self.advisory_holder.holds_any or self.temporary.are_used:
             self.pipeline = None  # the work that follows takes its own commits for durable, too
+            pipeline.wait()
+
+    def commit_direct(self, core: TransactionCore) -> bool:
+        """commit_now() for the change of a direct run in a request. False: it has met a conflict."""
+        try:
+            self.commit_now(core, is_all=True)
+        except RetryableConflict:
+            return False
+        return True
 
     def end_transaction(self, is_committed: bool) -> None:
         """Ends the settings and the cursors that last as long as a transaction."""
@@ -337,8 +359,7 @@ class SessionState(SessionFields):
 
     def probe(self) -> KeyTransaction:
         """Begins a separate transaction that sees what is committed by now. The caller must roll it back."""
-        if self.commits is not None:
-            self.commits.begin()
+        self.complete_commit()
         return KeyTransaction(self._database.store, None, "snapshot")
 
     def release_locks(self, *, are_local: bool | None = None) -> None:

@@ -39,6 +39,7 @@ from phantomdb.core.query.workspace import Workspace
 from phantomdb.core.support import interruptible
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.stopping import step_aside
 from phantomdb.core.values import Value
 
 if TYPE_CHECKING:
@@ -115,6 +116,7 @@ class VectorExecutor:
 
         Errors: those of the functions in the statement; StatementTimeout, StatementCancelled; OutOfQueryMemory;
         StatementTooComplex; FeatureNotSupported; what `provider` raises; DatabaseClosed; with `bounds`, OutOfBounds."""
+        step_aside()  # DuckDB works without the GIL
         tables = provider if bounds is None else BoundedTables(provider, bounds)
         attempt = partial(self._run, query, parameters, tables, cancel, bounds, is_streamed=is_streamed)
         try:

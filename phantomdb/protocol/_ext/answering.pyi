@@ -35,7 +35,7 @@ class Answering(Sender):
     def _answer_at_once(self, data: bytes) -> bytes | None:
         """Returns the conversation's answer, if the host allows that and it has one."""
     def receive(self, data: bytes) -> None:
-        """Leaves bytes to the connection's thread, and takes one from the pool if it has none."""
+        """Leaves bytes to the connection's thread, and calls `_start_work()` if it has none."""
     def _resume(self) -> None:
         """Reads from the socket again if few enough bytes wait. The caller holds the mutex."""
     def _work(self) -> None:

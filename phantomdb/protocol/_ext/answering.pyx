@@ -86,7 +86,7 @@ cdef class Answering(Sender):
             self._is_busy = True
         finally:
             self._mutex.release()
-        self._server.submit(self._work)
+        self._start_work()
 
     def _resume(self):
         if self.is_paused and not self._is_gone and len(self._received) <= WAITING_BYTES:

@@ -76,7 +76,7 @@ cdef class Rounds:
                 changes.hand_over(self.alone_count >= ALONE_ROUNDS)
             if (across_nodes := self.across_nodes) is not None and across_nodes.has_work:
                 across_nodes.hand_over()
-        while tasks:
+        for _ in range(len(tasks)):                          # one that adds itself must not keep the sockets waiting
             tasks.popleft()()
 
     cdef int take(self, number, int event) except -1:

@@ -16,19 +16,20 @@ import logging
 import threading
 from collections.abc import Callable
 from enum import Enum
-from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.support.budgets import Budget
-from phantomdb.core.support.stopping import thread
-from phantomdb.protocol.errors import ConnectionLost, Overloaded, Unauthorized, described
+from phantomdb.protocol.errors import ConnectionLost, Unauthorized, described
 from phantomdb.server.admission.authentication import LOCAL, Caller
 from phantomdb.server.admission.budgets import run_budgeted
 from phantomdb.server.admission.turns import Turn
+from phantomdb.server.requests.sessions import open_session
 
 if TYPE_CHECKING:
+    from phantomdb.core.database import Database
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.limits import Limits
@@ -139,6 +140,11 @@ class Client:
                 self._watches[caller] = self._admission.watchdog.on_removal(caller, self._hang_up)
             self.caller = caller
 
+    def open_session(self, database: Database, name: str = "main", claims: str | None = None) -> Session:
+        """Returns a new session of the caller that has logged in."""
+        assert self.caller is not None
+        return open_session(database, self.caller._replace(claims=claims), name, self.protocol, self.origin.address)
+
     @property
     def needs_key(self) -> bool:
         """Whether it can do nothing yet but log in with a key."""
@@ -178,8 +184,8 @@ class Client:
         finally:
             self._awaits_login = None
             if self._turn is not None:
-                self._turn.end()
-                self._turn = thread.on_wait = None
+                self._turn.release()
+                self._turn = None
             if self._stop_timer is not None:
                 self._stop_timer()
                 self._stop_timer = None
@@ -193,10 +199,7 @@ class Client:
             return
         turn = Turn(self.limits.turns, self.caller.is_reader)
         self._turn, self._awaits_login = turn, None
-        if not turn.try_start():
-            self._wait_for(turn, cancellation, may_hold_locks())
-        of_job = thread.on_wait  # if the request runs in turn
-        thread.on_wait = turn.set_blocked if of_job is None else partial(_tell_both, of_job, turn.set_blocked)
+        turn.acquire(self.limits, cancellation, may_hold_locks)
         if self.limits.request_timeout_s is not None:
             self._stop_timer = self._start_timer(turn, cancellation, kind)
 
@@ -213,18 +216,6 @@ class Client:
                 cancellation.expire()
 
         return None if (limit_s := self._limit_s(kind)) is None else self._admission.watchdog.after(limit_s, expire)
-
-    def _wait_for(self, turn: Turn, cancellation: Cancellation, may_hold_locks: bool) -> None:
-        woken = threading.Event()
-        if turn.start(woken.set, self.limits.queue, may_hold_locks):
-            return
-        cancellation.add(woken.set)
-        try:
-            if not woken.wait(self.limits.request_timeout_s):
-                raise Overloaded
-        finally:
-            cancellation.remove(woken.set)
-        cancellation.check()
 
     def note(self, route: str, status: str, duration_s: float) -> None:
         """Counts and logs a request. run() does this itself."""
@@ -285,8 +276,3 @@ class Client:
                 }
             },
         )
-
-
-def _tell_both(first: Callable[[bool], None], second: Callable[[bool], None], is_blocked: bool) -> None:
-    first(is_blocked)
-    second(is_blocked)

@@ -15,13 +15,26 @@ import itertools
 import threading
 from collections import OrderedDict
 from collections.abc import Callable
-from typing import Literal
+from typing import TYPE_CHECKING, Literal, Protocol
 
+from phantomdb.core.support.stopping import step_aside, thread
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.interpreter import switch_interval
 
+if TYPE_CHECKING:
+    from phantomdb.core.support.cancellation import Cancellation
+
 _State = Literal["new", "queued", "running", "blocked", "ended"]
+
+
+class Queueing(Protocol):
+    """The limits of a wait for a turn (limits.py). None means that there is no such limit."""
+
+    @property
+    def queue(self) -> int | None: ...
+    @property
+    def request_timeout_s(self) -> float | None: ...
 
 
 class Turn:
@@ -49,6 +62,29 @@ class Turn:
             self.may_hold_locks, self.on_start = may_hold_locks and not self.is_reader, on_start
             self._turns.enqueue(self, queue_max)
             return False
+
+    def acquire(self, limits: Queueing, cancellation: Cancellation, may_hold_locks: Callable[[], bool]) -> None:
+        """Returns when the turn runs; the calling thread then gives it up during each wait, until release(). Raises
+        Overloaded and StatementCancelled, and must be released even so."""
+        thread.on_wait = self.set_blocked
+        if self.try_start():
+            return
+        woken = threading.Event()
+        if self.start(woken.set, limits.queue, may_hold_locks()):
+            return
+        step_aside()
+        cancellation.add(woken.set)
+        try:
+            if not woken.wait(limits.request_timeout_s):
+                raise Overloaded
+        finally:
+            cancellation.remove(woken.set)
+        cancellation.check()
+
+    def release(self) -> None:
+        """end(), in the thread that has acquired the turn."""
+        thread.on_wait = None
+        self.end()
 
     def set_blocked(self, is_blocked: bool) -> None:
         """Notes whether the request's thread waits. This is the callback core.stopping.thread.on_wait."""
@@ -81,10 +117,6 @@ class Turns:
     def limit(self) -> int:
         """Of the running turns; 0: there is none."""
         return self._running.limit or 0
-
-    def has_room(self, is_reader: bool) -> bool:
-        """Whether a turn could start now. Any thread may call this."""
-        return self._running.has_room(is_reader)
 
     def admit(self, turn: Turn) -> bool:
         """Lets the turn run if there is room; then none of its kind is queued. The caller holds the mutex."""

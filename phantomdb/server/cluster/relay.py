@@ -39,7 +39,8 @@ from phantomdb.server.callers import STRANGER
 from phantomdb.server.cluster.succession import Subscribers, Succession, term_of
 from phantomdb.server.cluster.upstream import Upstreams
 from phantomdb.server.delivery import LOST, Delivery
-from phantomdb.server.requests.execution import MAX_STALENESS_S, PATIENCE_S, TERM
+from phantomdb.server.requests.execution import MAX_STALENESS_S, TERM
+from phantomdb.server.requests.flows import PATIENCE_S
 from phantomdb.server.requests.idempotency import has_key
 
 if TYPE_CHECKING:

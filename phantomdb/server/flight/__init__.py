@@ -2,7 +2,7 @@
 
 port.py        gRPC's side: which command goes where, and errors as its statuses
 calls.py       one call: its caller, its way through the admission, and its session
-leases.py      what is kept between calls: results, snapshots, and those of transactions.py
+transactions.py  those that span calls
 queries.py     a query becomes tickets, and a ticket becomes rows
 tickets.py     what a ticket says, and its seal
 changes.py     updates and ingestion

@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Callable, Iterator, Mapping
-from concurrent.futures import Future, ThreadPoolExecutor, wait
+from concurrent.futures import Future, wait
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, TypeVar
 
@@ -23,10 +23,12 @@ from phantomdb.server.admission.local import is_own_user
 from phantomdb.server.admission.quotas import Capacity, Quota
 from phantomdb.server.callers import is_loopback
 from phantomdb.server.cluster.request_term import Effects
-from phantomdb.server.flight.leases import LOOK_S, Leases
 from phantomdb.server.flight.tickets import Seal
 from phantomdb.server.flight.tokens import Connections, Token, key_of
-from phantomdb.server.flight.transactions import Transactions
+from phantomdb.server.flight.transactions import LOOK_S, Transactions
+from phantomdb.server.requests.leases import Leases
+from phantomdb.server.requests.sessions import SessionPool
+from phantomdb.server.requests.workers import Workers
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -39,7 +41,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 PROTOCOL = "flight"
-THREADS_MAX = 1_000_000  # each call may need one to wait in; turns limit those that run
 SNAPSHOTS_MAX = 10_000
 log = logging.getLogger("phantomdb.server")
 
@@ -50,11 +51,11 @@ class Service:
     def __init__(self, database: Database, admission: Admission, secret: bytes, host: DatabaseHost | None) -> None:
         self.database, self.admission, self.host, self.seal = database, admission, host, Seal(secret)
         self.options, self.limits = admission.options, admission.programs
-        self._pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-flight")
-        self.transactions = Transactions(Leases(admission.watchdog, self._release), self.options)
+        self.threads, self.sessions = Workers("phantomdb-flight"), SessionPool(database)
+        self.transactions = Transactions(Leases(admission.watchdog, self.threads.submit), self.options)
         self.connections = Connections()
-        self.results: Leases[pa.Table] = Leases(admission.watchdog, self._release)
-        self.snapshots: Leases[int] = Leases(admission.watchdog, self._release)
+        self.results: Leases[pa.Table] = Leases(admission.watchdog, self.threads.submit)
+        self.snapshots: Leases[int] = Leases(admission.watchdog, self.threads.submit)
         self.result_places = Quota(Capacity(self.options.results_max), "results", "--results-max")
         self.snapshot_places = Quota(Capacity(SNAPSHOTS_MAX), "snapshots of tickets", None)
         self._changed = threading.Condition()  # guards the next two
@@ -73,19 +74,6 @@ class Service:
             self._calls.discard(call)
             self._changed.notify_all()
 
-    def submit(self, work: Callable[[], T]) -> Future[T]:
-        """Raises ConnectionLost."""
-        try:
-            return self._pool.submit(work)
-        except RuntimeError:
-            raise ConnectionLost("the server is stopping") from None
-
-    def _release(self, release: Callable[[], object]) -> None:
-        try:
-            self.submit(release)
-        except ConnectionLost:
-            release()
-
     def close(self) -> None:
         """Lets running calls finish within the time for a shutdown, and releases all that is kept."""
         with self._changed:
@@ -93,9 +81,10 @@ class Service:
             self._changed.wait_for(lambda: not self._calls, self.options.shutdown_timeout_s)
             for call in self._calls:
                 call.cancellation.cancel()
-        self._pool.shutdown()
+        self.threads.close()
         for leases in (self.transactions.leases, self.results, self.snapshots):
             leases.close()
+        self.threads.close()  # a timer may have ended one meanwhile
 
 
 class Call:
@@ -194,7 +183,7 @@ class Call:
                     log.exception("request", extra={"facts": {"protocol": PROTOCOL, "route": route}})
                 raise
 
-        return self.service.submit(run)
+        return self.service.threads.start(run)
 
     def result_of(self, future: Future[T], has_left: Callable[[], bool]) -> T:
         while not wait([future], LOOK_S).done:
@@ -203,24 +192,25 @@ class Call:
         return future.result()
 
     def new_session(self) -> Session:
-        session = self.service.database.session(self.database, user=self.caller.name, role=self.caller.role)
+        return self._in_database(self.client.open_session(self.service.database, self.database))
+
+    def _in_database(self, session: Session) -> Session:
         if session.permanent_catalog().database(self.database) is None:
             raise UndefinedDatabase(f'database "{self.database}" does not exist; every server has "main"')
-        session.backend.protocol, session.backend.address = PROTOCOL, self.client.origin.address or ""
         return session
 
     @contextmanager
     def session(self, transaction: bytes = b"") -> Iterator[Session]:
-        """Lends the session of the named transaction, or a new one. Raises TransactionLost and
+        """Lends the session of the named transaction, or a pooled one. Raises TransactionLost and
         InvalidTransactionState."""
         if transaction:
             with self.service.transactions.use(self, transaction) as found:
                 yield found.session
             return
-        session = self.new_session()
+        session, idle = self.service.sessions.lend(self.database, self.caller, PROTOCOL, self.client.origin.address)
         session.within = self.cancellation
         try:
-            with Effects(None).of(session, self.cancellation):
+            with Effects(None).of(self._in_database(session), self.cancellation):
                 yield session
             if session.in_transaction:
                 raise InvalidTransactionState(
@@ -229,4 +219,4 @@ class Call:
                 )
         finally:
             session.within = None
-            session.close()
+            self.service.sessions.give_back(session, idle, is_sound=not self.cancellation.is_cancelled)

@@ -30,10 +30,10 @@ from phantomdb.protocol.errors import ConnectionLost, Overloaded, Unauthorized
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.flight import changes, metadata, prepared, queries
 from phantomdb.server.flight.calls import Call, Service
-from phantomdb.server.flight.leases import LOOK_S
 from phantomdb.server.flight.prepared import Request
 from phantomdb.server.flight.tickets import GroupSlice, Held, Slice
 from phantomdb.server.flight.tokens import Token, key_of
+from phantomdb.server.flight.transactions import LOOK_S
 from phantomdb.server.listening import listen
 
 if TYPE_CHECKING:

@@ -30,9 +30,10 @@ from phantomdb.core.values.parameters import own_values
 from phantomdb.protocol import flight_sql
 from phantomdb.server.flight.batches import batches_of, pieces_of, schema_of
 from phantomdb.server.flight.calls import Call
-from phantomdb.server.flight.leases import NAME_BYTES, Lease
 from phantomdb.server.flight.prepared import Request, only_statement, row_of
 from phantomdb.server.flight.tickets import GroupSlice, Held, Slice
+from phantomdb.server.flight.tokens import NAME_BYTES
+from phantomdb.server.requests.leases import Lease
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream
@@ -87,7 +88,7 @@ def held(call: Call, run: Callable[[], tuple[pa.Table | None, int]]) -> Answer:
         if table is None:
             return Answer(pa.schema([]), [], count)
         name = secrets.token_bytes(NAME_BYTES)
-        service.results.add(name, Lease(call.caller, table, lease_s, stack.pop_all().close))
+        service.results.add(Lease(name, call.caller, table, lease_s, stack.pop_all().close))
         return Answer(table.schema, [Held(name)], table.num_rows)
 
 
@@ -168,7 +169,7 @@ def _keep(call: Call, ticket: Slice) -> None:
     with ExitStack() as stack:
         stack.callback(service.snapshot_places.take(call.caller.is_reader).release)
         stack.callback(KeyTransaction(service.database.store, 0, "snapshot", as_of=ticket.snapshot).rollback)
-        service.snapshots.add(ticket.lease, Lease(call.caller, ticket.snapshot, ticket.lease_s, stack.pop_all().close))
+        service.snapshots.add(Lease(ticket.lease, call.caller, ticket.snapshot, ticket.lease_s, stack.pop_all().close))
 
 
 def read(call: Call, ticket: Held | Slice, give: Give) -> None:

@@ -21,8 +21,8 @@ from msgspec import Struct
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.server.flight.leases import NAME_BYTES
 
+NAME_BYTES = 16  # of a transaction, a result or a connection
 CONNECTIONS_REMEMBERED = 100_000
 _NO_KEY = "none"  # in the token of a client that has sent none
 _TRANSACTION = ";transaction="

@@ -14,7 +14,8 @@ from phantomdb.core.errors.statements import InvalidTransactionState, Transactio
 from phantomdb.core.support.stopping import waiting
 from phantomdb.protocol import flight_sql
 from phantomdb.protocol.errors import TransactionLost
-from phantomdb.server.flight.leases import LOOK_S, NAME_BYTES, Lease, Leases
+from phantomdb.server.flight.tokens import NAME_BYTES
+from phantomdb.server.requests.leases import Lease, Leases
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.client import Client
     from phantomdb.server.options import ServerOptions
 
+LOOK_S = 0.1  # between two looks whether a call that waits is still wanted
 _LOST = (
     "this transaction has ended, or is another node's; roll back and run it again. One ends when it is idle for "
     f"longer than its lease, which the header {flight_sql.LEASE_S} sets, or when the cluster's leader changes"
@@ -63,21 +65,14 @@ class Transactions:
 
     def begin(self, call: Call) -> bytes:
         """Returns the transaction's name. Raises Overloaded."""
-        name, term = secrets.token_bytes(NAME_BYTES), call.term
+        name = secrets.token_bytes(NAME_BYTES)
         lease_s = call.lease_s or self._options.transaction_lease_s
         with ExitStack() as stack:
             stack.callback(call.client.open_transaction().release)
             session = call.new_session()
             stack.callback(session.close)
-            if term is not None:
-                stack.callback(term.watch(lambda: self.leases.end(name)))
-            self.leases.add(
-                name,
-                Lease(call.caller, Transaction(session), lease_s, stack.pop_all().close),
-                self._options.transaction_lease_s_max,
-            )
-        if term is not None and term.is_over:  # the watch may have come before the lease
-            self.leases.end(name)
+            lease = Lease(name, call.caller, Transaction(session), lease_s, stack.pop_all().close)
+        self.leases.add(lease, call.term, self._options.transaction_lease_s_max)
         return name
 
     @contextmanager

@@ -376,8 +376,8 @@ class Calls(SessionCalls):
         _require_recent_client(greeting["version"], set(greeting))
         if self._session is not None:  # nothing would close the first session
             raise InvalidArgument("this connection already has a session; open another connection")
-        name, role, *_ = self.client.log_in(str(greeting.get("key") or ""))
-        session = self.database.session(greeting.get("database") or "main", name, role, greeting.get("claims"))
+        role = self.client.log_in(str(greeting.get("key") or "")).role
+        session = self.client.open_session(self.database, greeting.get("database") or "main", greeting.get("claims"))
         if (wanted := greeting.get("role")) is not None:
             session.identity.log_in_as(role := role_named(wanted))
             session.take_stored_settings()

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core.frontends import interfaces
     from phantomdb.core.frontends.interfaces import HostedFrontend
+    from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.hosting import NodeHost
     from phantomdb.server.node.server_state import ServerState
@@ -90,6 +91,9 @@ class HostedPeer(WirePeer):
         self._is_busy = self._host.may_run_inline(after_waiting=True) and self._dispatcher.wait(data)
         return self._is_busy
 
+    def _start_work(self, term: Term | None = None) -> None:
+        super()._start_work(self._dispatcher.term)
+
     def announce_stop(self) -> None:
         """Tells an idle client why its connection ends. A busy one gets no error, which would deny a commit that may
         still take effect."""
@@ -112,7 +116,7 @@ class HostedPeer(WirePeer):
                 self._put(answer)
             has_more = self._is_busy = bool(self._received) or self._conversation.has_more
         if has_more:
-            self._server.submit(self._work)
+            self._start_work()
 
     def stop_waiting(self) -> None:
         """Has the loop move the waiting request to a thread. Any thread may call this."""
@@ -162,7 +166,7 @@ class HostedPeer(WirePeer):
     def run_in_thread(self, request: bytes) -> None:
         with self._mutex:
             self._received[:0] = request
-        self._server.submit(self._work)
+        self._start_work()
 
     def note_outcome(self, error: Exception | None) -> None:
         self._server.soon(partial(self._answer_commit, error))

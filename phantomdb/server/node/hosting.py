@@ -106,7 +106,7 @@ class NodeHost:
         if caller == LOCAL and self._user is not None:
             require_admins_name(self._user, self._server.database.queries.tables.catalogs)
         for name in databases:
-            session = self._server.database.session(name, user=caller.name, role=caller.role)
+            session = self._client.open_session(self._server.database, name)
             catalog = session.permanent_catalog()
             if (database := catalog.database(name)) is not None:
                 if isinstance(key, Exchange) and key.role is not None and catalog.role(key.role.name) != key.role:

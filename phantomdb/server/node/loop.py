@@ -176,8 +176,6 @@ class NodeServer(ServerState, Rounds):
         elif number == self._woken_number:
             self._woken.recv(RECEIVED_BYTES)
             self._is_woken = False  # after the read, and before the tasks
-            self._tasks += self._later_tasks
-            self._later_tasks.clear()
         elif number == self.changes.waker.read_fd:
             self.changes.waker.rearm()
             self.changes.answer_ended()

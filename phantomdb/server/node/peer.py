@@ -23,10 +23,10 @@ from phantomdb.protocol.errors import NotSendable, described
 from phantomdb.protocol.values import codec, packed, unpacked
 from phantomdb.server.admission.client import Client
 from phantomdb.server.node import gate, unreadable
+from phantomdb.server.node.call_jobs import job_for
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.dispatcher import Dispatcher
 from phantomdb.server.node.heartbeats import Heartbeats
-from phantomdb.server.node.mutations import job_for
 
 if TYPE_CHECKING:
     import socket
@@ -258,6 +258,9 @@ class Peer(Sender):
                 return
             self.fast.is_busy = True
             self._begin(call)
+        self._start(call)
+
+    def _start(self, call: Message) -> None:
         if (job := job_for(self._server, self, call)) is None:
             self._server.submit(self._work, call)
         else:
@@ -316,7 +319,7 @@ class Peer(Sender):
         return answer is not None
 
     def run_in_thread(self, request: bytes) -> None:
-        self._server.submit(self._work, _call_of(request))
+        self._start(_call_of(request))
 
     def commit(self, call: Message, transaction: KeyTransaction | TransactionCore, answer: Wire) -> bool:
         """Begins the commit of an inline call, with its receipt. False: it is rolled back. The caller holds the
@@ -400,10 +403,9 @@ class Peer(Sender):
         while call is not None:
             call = self._conclude(self._message(self.answer(call)) if type(call[1]) is str else self._run_task(call[1]))
 
-    def go_on(self, answer: Message | None, call: Message) -> None:
-        """Sends the answer of a call that has run in turn; without one, the call takes a thread. Any thread may call
-        this."""
-        if (following := call if answer is None else self._conclude(self._message(answer))) is not None:
+    def go_on(self, answer: Message) -> None:
+        """Sends the answer of a call that has run in turn. Any thread may call this."""
+        if (following := self._conclude(self._message(answer))) is not None:
             self._server.submit(self._work, following)
 
     def _conclude(self, message: bytes) -> Message | None:

@@ -80,9 +80,9 @@ class PluginConversation:
             self.interrupt()
 
     def _log_in(self, key: str | None) -> Session:
-        name, role, *_ = self._client.log_in(key)
-        session = self._server.database.session(user=name, role=role)
-        session.backend.connect(self._client.protocol, self._client.origin.address)
+        self._client.log_in(key)
+        session = self._client.open_session(self._server.database)
+        session.backend.is_connected = True
         session.within, session.advisory_holder.on_loss = self._running, self.interrupt
         self._sessions.append(session)
         return session

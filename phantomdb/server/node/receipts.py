@@ -219,10 +219,7 @@ class Receipts:
         assert transaction is not None
         try:
             self._write(transaction, answer)
-            if isinstance(transaction, KeyTransaction):
-                self._session.commit_now(transaction, is_all=answer is not None)
-            else:
-                transaction.commit()
+            self._session.commit_now(transaction, is_all=answer is not None)
         except RetryableConflict as conflict:
             self._conflict = conflict
             raise

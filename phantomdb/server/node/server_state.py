@@ -7,7 +7,7 @@ import socket
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, cast, runtime_checkable
 
@@ -17,11 +17,13 @@ from phantomdb.server.node.brief_waits import BriefWaits
 from phantomdb.server.node.changes import Changes
 from phantomdb.server.node.private_port import Holders, PrivatePort
 from phantomdb.server.node.sessions import Sessions
+from phantomdb.server.requests.jobs import Blocking
 from phantomdb.server.requests.serial import SerialExecutor
 from phantomdb.server.requests.workers import Workers
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
+    from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.cluster.view import Host
@@ -57,7 +59,7 @@ class ServerState:
         database.store.key_names = admission.keys.names
         self.pool = Workers("phantomdb-call")
         self.submit = self.pool.submit
-        self.serial = SerialExecutor(self, self.pool)
+        self.serial = SerialExecutor(self.soon, self.pool)
         has_replica = has_fast_path and not database.store.is_attached  # a worker's commits wait for it in threads
         self.changes: Changes = Changes(database.store.engine, database.store.replica if has_replica else None)
         member = None if host is None else host.member
@@ -73,7 +75,6 @@ class ServerState:
         self._waker, self._woken = socket.socketpair()
         self._waker.setblocking(False)
         self._tasks: deque[Callable[[], object]] = deque()  # of soon()
-        self._later_tasks: list[Callable[[], object]] = []  # of call_soon()
         self._is_woken = False  # for them, so that the commits of a batch share one wake-up
         self._loop_thread = 0
         self._listeners: dict[int, socket.socket] = {}  # by descriptor; only the loop changes it
@@ -83,21 +84,19 @@ class ServerState:
         self._guests: dict[socket.socket, None] = {}  # may stay without a login, as a driver's monitor does
 
     def soon(self, task: Callable[[], object]) -> None:
-        """Has the loop call `task` at the end of a round. It never blocks."""
+        """Has the loop call `task` at the end of a round: of the next, if this one has reached its tasks. It never
+        blocks."""
         self._tasks.append(task)
         if threading.get_ident() != self._loop_thread and not self._is_woken:
             self._is_woken = True
             self._wake()
 
-    def call_soon(self, task: Callable[[], object]) -> None:
-        """Does what soon() does for the next round. It is for the loop's thread."""
-        self._later_tasks.append(task)
-        self._wake()
-
-    @staticmethod
-    def call_soon_threadsafe(deliver: Callable[[], object]) -> None:
-        """Any thread may send the answers of `serial`."""
-        deliver()
+    def run_in_turn(self, work: Callable[[], object], term: Term | None, kind: Hashable) -> None:
+        """submit() for a request that sends its own answer, and so waits for its own commit."""
+        if threading.get_ident() == self._loop_thread:
+            self.serial.submit(Blocking(self.database.store, self.host, term, kind, work))
+        else:
+            self.submit(work)
 
     def _wake(self) -> None:
         with contextlib.suppress(OSError):  # it is closed, or has enough to read

@@ -1,158 +1,266 @@
-"""Requests whose result comes in pieces: a generator that runs in a thread, for the event loop."""
+"""A request over HTTP as a job, for the task that awaits its result.
+
+    event loop    next() ......... woken: the result     or, after PATIENCE_S, watches the time, the client and the key
+    a thread          '--> a turn --> work --> give(piece) ... waits for next() ... a turn --> the last piece
+
+Between two pieces the thread keeps its statement open, but holds no turn.
+"""
 
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures.thread
 import threading
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from collections.abc import Callable, Coroutine, Hashable, Sequence
+from contextlib import ExitStack, suppress
+from time import monotonic
+from typing import TYPE_CHECKING, Generic, TypeVar, cast
 
-from phantomdb.core.errors.statements import StatementCancelled
-from phantomdb.core.support.stopping import thread
-from phantomdb.server.requests.execution import Execution
-from phantomdb.server.service import Left, Service, never, nothing
+from phantomdb.core.errors import CommitUnknown
+from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
+from phantomdb.core.support.stopping import step_aside
+from phantomdb.protocol.errors import Overloaded
+from phantomdb.server.admission.turns import Turn
+from phantomdb.server.requests.jobs import Job
+from phantomdb.server.users.tickets import open_ticket
 
 if TYPE_CHECKING:
     from starlette.requests import Request
 
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.server.admission.quotas import Place
-    from phantomdb.server.admission.turns import Turn
+    from phantomdb.server.requests.execution import Execution
+    from phantomdb.server.users.tickets import Ticket
 
 T = TypeVar("T")
-LOOK_S = 1.0  # between checks whether the event loop has ended
+Left = Callable[[], Coroutine[object, object, None]]  # returns when the client is gone
+PATIENCE_S = 0.05  # most jobs end before anything has to watch them
+GRACE_S = 1.0  # for a cancelled statement to stop; some calls cannot be interrupted
+LOOK_S = 1.0  # between two looks whether the event loop has ended, or a job has got its turn
 
 
-class Flow(Generic[T]):
-    """Items that a thread produces one by one, on demand: pages of a result, pieces of a stream.
+async def left(request: Request) -> None:
+    """Returns when the client closes the connection."""
+    while (await request.receive())["type"] != "http.disconnect":
+        pass
 
-    Between two items the thread waits and keeps its statement open, but holds no turn.
-    """
 
-    def __init__(
-        self,
-        service: Service,
-        request: Request,
-        work: Callable[[Session, Callable[[T], None]], T],
-        *,
-        is_stream: bool = False,
-    ) -> None:
-        """`work(session, give)` passes each item to `give`, except the last, which it returns. Raises Unauthorized,
-        Forbidden or Overloaded."""
-        caller = service.caller(request)
-        self._service, self._work = service, work
-        self._loop = asyncio.get_running_loop()
-        self.lease = service.leases.named(request, caller)
-        self._caller = caller
-        self._execution = Execution(service, caller, self.lease)
-        self._cancellation = self._execution.cancellation
-        self._is_stream = is_stream
-        self._place: Place | None = None  # among the streams
-        self._release: Callable[[], None] = nothing  # ... and among those of its user
-        self._turn: Turn | None = None  # of the item that is being made
-        self._asked = threading.Semaphore(0)
-        self._awaited: asyncio.Future[T] | None = None  # the item that is being waited for
-        self._is_begun = self.is_ended = False
-        self._unheard: BaseException | None = None  # an error that came while no one was waiting
-        self._forget = service.callers.watch(caller, self.close)
+async def never() -> None:
+    """The `left` of a client whose leaving is noticed elsewhere."""
+    await asyncio.Event().wait()
 
-    async def next(self, left: Left = never) -> T:
-        """The next item; afterwards `is_ended` says whether it was the last. Raises the errors of `work` and of
-        Service.run."""
-        turn, account = None, nothing
+
+class Flow(Job, Generic[T]):
+    """`run` does the work of the execution; it gets the job if that is pipelined. Methods are for the event loop unless
+    they say otherwise."""
+
+    needs_turn = True
+    has_pieces = False  # its statements outlast the time limit, which is for one piece
+    is_ended = False
+    on_end: Callable[[], object] | None = None
+    _is_begun = _is_delivered = False
+    _ticket: Ticket | None = None  # of a user, while a piece is being made
+    _turn: Turn | None = None
+    _deadline: float | None = None  # of the piece; None: it has no turn yet
+    _worked_s = 0.0
+    _asked: threading.Semaphore | None = None  # for the next piece
+    _watches: ExitStack | None = None  # of a flow that has given a piece
+    _delivered: asyncio.Future[None] | None = None  # for a task that has been woken before the delivery
+    _result: T | None = None
+
+    def __init__(self, execution: Execution, run: Callable[[Job | None], T], kind: Hashable = None) -> None:
+        service = execution.service
+        if execution.lease is not None or not service.has_rows:
+            kind = None
+        Job.__init__(self, service.database.store, service.host, execution.term, kind, holds_outcome=True)
+        self.execution, self._run = execution, run
+        self.is_reader = execution.caller.is_reader
+        self.may_write = not self.is_reader
+
+    async def next(self, left: Left = never, limit_s: float | None = None) -> T:
+        """The result, or its next piece; afterwards `is_ended` says whether that was the last. `limit_s` overrides the
+        request timeout. Raises the errors of the work and of Service.run."""
+        execution, service = self.execution, self.execution.service
         try:
-            if self._is_stream and not self._is_begun:
-                self._release = self._service.hold(self._caller, "streams", self._service.options.user_threads)
-                self._place = self._service.streams.take(self._caller.is_reader)
-            limit_s = self._service.time_left_s(self._caller)
-            turn, account = await self._service.turn_of(self._caller, self._cancellation, self.lease is not None)
-            if self.is_ended:  # while it waited, so no thread would end this turn
-                raise self._unheard or StatementCancelled()
+            self._limit_s = service.time_left_s(execution.caller) if limit_s is None else limit_s
+            if execution.caller.user is not None and self.needs_turn:
+                await self._hold_ticket()
+            self._ask()
         except BaseException:
-            if turn is not None:
-                turn.end()
-            account()
+            self._release_ticket()
             self.close()
             raise
-        self._turn, self._loop = turn, asyncio.get_running_loop()  # a test client has a loop for each request
-        future: asyncio.Future[T] = self._loop.create_future()
-        future.add_done_callback(lambda _: account())
-        self._awaited = future
-        if self._is_begun:
+        try:
+            await self._woken
+        except BaseException:  # the server ends this task
+            execution.cancellation.cancel()
+            raise
+        if not self._is_delivered:
+            await self._await_late(left)
+        result, self._result = self._result, None
+        self.check()
+        return cast("T", result)
+
+    async def _hold_ticket(self) -> None:
+        """A WebSocket's operation, and each further piece of a stream, gets one of its own. Raises RateLimited."""
+        admitted = open_ticket()
+        if (ticket := admitted or await self.execution.service.ticket(self.execution.caller)) is not None:
+            self._ticket = ticket
+            ticket.hold()
+            if admitted is None:
+                ticket.close()
+
+    def _release_ticket(self) -> None:
+        if (ticket := self._ticket) is not None:
+            self._ticket = None
+            ticket.release(self._worked_s)
+            self._worked_s = 0.0
+
+    def _ask(self) -> None:
+        service, limits = self.execution.service, self.execution.service.admission.http
+        service.require_open()
+        if self.is_ended:
+            raise self.error or StatementCancelled()
+        self._loop = asyncio.get_running_loop()  # a test client has one for each request
+        self._woken: asyncio.Future[None] = self._loop.create_future()
+        if self._asked is not None:
+            self._is_delivered, self._deadline = False, None
             self._asked.release()
-        else:
-            self._is_begun = True
-            self._service.flows.add(self.close)
-            self._service.pool.submit(self._run)
-        return await self._service.result_of(
-            future, self._cancellation, left, limit_s, may_write=not self._caller.is_reader
-        )
+            wake_later([self])
+            return
+        executor = service.executor()
+        if self.is_in_turn and executor.refuses(limits.queue + limits.turns.limit, self.is_reader):
+            raise Overloaded
+        self._is_begun = True
+        executor.submit(self)
+
+    async def _await_late(self, left: Left) -> None:
+        """Cancels the statement when the time is over, the client leaves or its key is removed. If it does not stop,
+        work that may write raises CommitUnknown."""
+        execution, cancellation = self.execution, self.execution.cancellation
+        delivered = self._delivered = self._loop.create_future()
+        forget = execution.service.admission.watchdog.on_removal(execution.caller, cancellation.cancel)
+        leaving, is_over = asyncio.create_task(left()), False
+        try:
+            while not (delivered.done() or leaving.done() or is_over):
+                left_s = self._limit_s if self._deadline is None else self._deadline - monotonic()
+                await asyncio.wait((delivered, leaving), timeout=min(left_s, LOOK_S), return_when="FIRST_COMPLETED")
+                is_over = not delivered.done() and self._deadline is not None and monotonic() >= self._deadline
+        finally:  # also when the server ends this task
+            leaving.cancel()
+            forget()
+            if not delivered.done():
+                cancellation.cancel()
+                await asyncio.wait((delivered,), timeout=GRACE_S)
+        if not delivered.done():
+            late = "the request took too long and could not be stopped"
+            if self.may_write:
+                raise CommitUnknown(f"{late}; what it changes may be committed")
+            raise StatementTimeout(late)
+        if is_over and type(self.error) is StatementCancelled:
+            self.error = StatementTimeout(f"the request took longer than {round(self._limit_s, 1):g} s")
 
     def check(self) -> None:
-        """Raise the error that ended the flow between two items, if any."""
-        if self._unheard is not None:
-            raise self._unheard
+        """Raises the error that has ended the flow, if any."""
+        if (error := self.error) is not None and self.is_ended:
+            self.error = None
+            try:
+                raise error
+            finally:
+                del error  # or its traceback would keep it, and the request's memory, for the garbage collector
 
     def close(self) -> None:
-        """End the flow early."""
-        if self.is_ended:
-            return
-        self._cancellation.cancel()
-        if not self._is_begun:
-            self._is_begun = True
+        """Ends the flow early. Once it has begun, any thread may call this."""
+        if self._is_begun:
+            self.execution.service.flows.discard(self.execution.cancellation)
+            self.execution.cancellation.cancel()
+        elif not self.is_ended:
+            self.execution.leave()
             self._end()
-        else:
-            self._service.flows.discard(self.close)
-            self._asked.release()
 
-    # ---- in the thread
-
-    def _run(self) -> None:
-        thread.on_wait = self._set_blocked
-        try:
-            last = self._execution.run(lambda session: self._work(session, self._give))
-        except BaseException as error:  # noqa: BLE001 - next() raises it
-            if self._loop.is_closed():
-                self.is_ended = True
-                return
-            self._loop.call_soon_threadsafe(self._end, None, error)
-        else:
-            self._loop.call_soon_threadsafe(self._end, last)
-
-    def _set_blocked(self, is_blocked: bool) -> None:
-        if self._turn is not None:
-            self._turn.set_blocked(is_blocked)
-
-    def _give(self, item: T) -> None:
-        self._loop.call_soon_threadsafe(self._deliver, item, None)
-        while not self._asked.acquire(timeout=LOOK_S):
-            # A host application may not run our lifespan, and under WSGI the loop never ends.
-            if self._loop.is_closed() or getattr(concurrent.futures.thread, "_shutdown", False):
-                self._cancellation.cancel()
-                break
-        self._cancellation.check()
-
-    # ---- in the event loop
-
-    def _deliver(self, item: Any, error: BaseException | None) -> None:
-        future, self._awaited = self._awaited, None
-        if future is None:
-            self._unheard = error
-            return
-        if self._turn is not None:
-            self._turn.end()
-        if error is None:
-            future.set_result(item)
-        else:
-            future.set_exception(error)
-
-    def _end(self, last: T | None = None, error: BaseException | None = None) -> None:
+    def _end(self) -> None:
         self.is_ended = True
-        self._forget()
-        self._release()
-        if self._place is not None:
-            self._place.release()
-        self._service.flows.discard(self.close)
-        self._execution.leave()
-        self._deliver(last, error)
+        del self._run  # a timer keeps the job, and the garbage collector would visit all of this
+        if self.on_end is not None:
+            self.on_end()
+
+    def deliver(self) -> None:
+        self._end()
+        self._hand_over()
+
+    def _hand_over(self) -> None:
+        self._is_delivered = True
+        self._release_ticket()
+        self.wake()
+        if (delivered := self._delivered) is not None:
+            self._delivered = None
+            delivered.set_result(None)
+
+    def wake(self) -> None:
+        if not self._woken.done():
+            self._woken.set_result(None)
+
+    # ---------------------------------------------------------------- in the thread
+
+    def call_in_loop(self, deliver: Callable[[], object]) -> None:
+        with suppress(RuntimeError):  # the loop has ended
+            self._loop.call_soon_threadsafe(deliver)
+
+    def work(self) -> None:
+        try:
+            self._take_turn()
+            self._result = self._run(self if self.is_pipelined else None)
+        finally:
+            self._end_turn()
+            if self._watches is not None:
+                self._watches.close()
+            self.execution.leave()
+
+    def _take_turn(self) -> None:
+        execution = self.execution
+        if self.needs_turn:
+            limits, user = execution.service.admission.http, execution.caller.user
+            self._turn = Turn(limits.turns, self.is_reader, user and user.subject)
+            self._turn.acquire(limits, execution.cancellation, self._may_hold_locks)
+        self._deadline = monotonic() + self._limit_s
+        if not self.has_pieces:
+            execution.cancellation.deadline = self._deadline
+
+    def _may_hold_locks(self) -> bool:
+        return self.execution.lease is not None
+
+    def _end_turn(self) -> None:
+        if (turn := self._turn) is not None:
+            self._turn = None
+            turn.release()
+            if self._ticket is not None and self._deadline is not None:
+                self._worked_s = monotonic() - (self._deadline - self._limit_s)
+
+    def give(self, piece: T) -> None:
+        """Hands over a piece that is not the last, and returns when the next is asked for."""
+        service, cancellation = self.execution.service, self.execution.cancellation
+        step_aside()
+        self.wait()
+        if self._asked is None:
+            self._asked, self._watches = threading.Semaphore(0), ExitStack()
+            cancellation.add(self._asked.release)
+            service.flows.add(cancellation)
+            self._watches.callback(service.flows.discard, cancellation)
+            self._watches.callback(service.admission.watchdog.on_removal(self.execution.caller, cancellation.cancel))
+            service.require_open()  # only now, so that close() either sees this flow or stops it
+        self._end_turn()
+        self._result = piece
+        self.call_in_loop(self._hand_over)
+        while not self._asked.acquire(timeout=LOOK_S):
+            if self._loop.is_closed():  # a host application may not run our lifespan
+                self.is_ended = True
+                cancellation.cancel()
+        cancellation.check()
+        self._take_turn()
+
+
+def wake_later(jobs: Sequence[Job]) -> None:
+    """Has the tasks of these flows begin to watch them after PATIENCE_S."""
+
+    def wake() -> None:
+        for job in cast("Sequence[Flow[object]]", jobs):
+            job.wake()
+
+    asyncio.get_running_loop().call_later(PATIENCE_S, wake)

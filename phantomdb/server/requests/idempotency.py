@@ -29,8 +29,8 @@ from phantomdb.server import failures
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.node.receipt_store import SESSION_BYTES, ReceiptStore, receipt_key
 from phantomdb.server.node.receipts import ANSWER_BYTES_MAX
+from phantomdb.server.requests.transactions import HEADER as TRANSACTION
 from phantomdb.server.routes.databases import TARGET
-from phantomdb.server.routes.leases import HEADER as TRANSACTION
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
@@ -120,7 +120,7 @@ class Receipt:
     async def conclude(self, answer: Answer | None) -> None:
         """Called before the answer is sent; None: it is a stream, or the server's own failure. Raises Repeated."""
         if self._last is not None:
-            self._store.sweep_if_due(self._service.pool.submit)
+            self._store.sweep_if_due(self._service.threads.submit)
         if answer is None or not self._key:
             return
         if not self.is_committed:  # it may have failed, or found nothing to do, because of another copy
@@ -131,7 +131,7 @@ class Receipt:
     async def _in_thread(self, work: Callable[[], object]) -> None:
         with suppress(PhantomError):  # the request has its own outcome
             self._service.require_open()
-            await asyncio.get_running_loop().run_in_executor(self._service.pool, work)
+            await asyncio.wrap_future(self._service.threads.start(work))
 
     def _look_again(self) -> None:
         self._service.require(in_transaction=True)

@@ -1,8 +1,10 @@
-"""A request as a job of serial.py, whatever its protocol: its transaction is pipelined, and its outcome is held back
-until the commits that it depends on are durable.
+"""A request as a job of serial.py, whatever its protocol.
 
-A leader confirms its leadership after the reads instead of before them (ReadIndex), and the majority for a later commit
-of the same group is confirmation enough.
+    in turn      it needs no other process, and no open transaction waits for it; else it has a thread from the start
+    pipelined    in turn, and its protocol holds the outcome back until the commits that it depends on are durable
+
+The leader of a pipelined job confirms its leadership after the reads instead of before them (ReadIndex), and the
+majority for a later commit of the same group is confirmation enough.
 """
 
 from __future__ import annotations
@@ -12,66 +14,55 @@ from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.query.sessions.pipelining import Pipeline, settle
-from phantomdb.core.support.stopping import thread
+from phantomdb.core.support.stopping import step_aside
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.storage.term import Term
-    from phantomdb.server.admission.turns import Turns
     from phantomdb.server.cluster.view import Host
 
 
 class Yielding(Protocol):
     """What a running job needs of its serial.Slice."""
 
-    def step_aside(self) -> None: ...
     def note_kind(self, kind: Hashable) -> None: ...
 
 
-def may_run_in_turn(store: LocalStore, host: Host | None, term: Term | None) -> bool:
-    """Whether a transaction of this term needs no other process before its commit."""
-    return not store.is_attached and (host is None or host.may_read_first(term))
-
-
 class Job(Pipeline):
-    """`kind` is equal for jobs that are likely to take equally long. A protocol implements work() and deliver()."""
+    """`kind` is equal for jobs that are likely to take equally long; None: the job is not to run in turn. A protocol
+    implements work(), and deliver() if it `holds_outcome`."""
 
-    has_run = needs_settling = False  # the outcome must wait for the disk or for other nodes
+    is_reader = needs_settling = False  # the second: the outcome must wait for the disk or for other nodes
     error: BaseException | None = None  # of the work, or of the commits that its outcome depends on
-    slice: Yielding  # while it runs
+    slice: Yielding  # while it runs in turn
 
     def __init__(
-        self, store: LocalStore, host: Host | None, term: Term | None, turns: Turns, is_reader: bool, kind: Hashable
+        self, store: LocalStore, host: Host | None, term: Term | None, kind: Hashable, *, holds_outcome: bool
     ) -> None:
         Pipeline.__init__(self, store.engine)
-        self._host, self._term, self.turns, self.is_reader, self.kind = host, term, turns, is_reader, kind
-        self._is_confirmed = host is None or host.is_current(term)
+        self._host, self._term, self.kind = host, term, kind
+        is_current = host is None or (kind is not None and host.is_current(term))
+        is_local = host is None or (host.may_read_first(term) if holds_outcome else is_current)
+        self.is_in_turn = kind is not None and is_local and not store.is_attached
+        self.is_pipelined = self.is_in_turn and holds_outcome
+        self._is_confirmed = is_current or not self.is_pipelined
 
     def work(self) -> None:
-        """Runs the request in a session that has this pipeline, and keeps the result."""
+        """Runs the request and keeps the result. A pipelined job is the pipeline of the request's session."""
         raise NotImplementedError
 
     def deliver(self) -> None:
-        """Hands over the result or the `error`. Unless the job `has_run`, the request needs a thread of its own."""
-        raise NotImplementedError
+        """Hands over the result or the `error`."""
 
-    def note_aside(self) -> None:
-        """The job goes on beside others. Any thread may call this, once."""
-
-    def note_end(self) -> None:
-        """Called after the work of a job that has stepped aside."""
-
-    def note_wait(self, is_blocked: bool) -> None:
-        """The callback core.stopping.thread.on_wait."""
-        self.slice.step_aside()
+    def call_in_loop(self, deliver: Callable[[], object]) -> None:
+        """Calls `deliver` where the protocol's jobs are delivered. By default any thread will do."""
+        deliver()
 
     def perform(self) -> None:
-        thread.on_wait = self.note_wait
         try:
             self.work()
         except BaseException as error:  # noqa: BLE001 - the client gets it
             self.error = error
-        thread.on_wait, self.has_run = None, True
         self.needs_settling = not (self._is_confirmed and self.is_settled)
 
     # ---------------------------------------------------------------- for the session
@@ -81,14 +72,11 @@ class Job(Pipeline):
         self.kind = function
         self.slice.note_kind(function)
 
-    def before_wait(self) -> None:
-        self.slice.step_aside()
-
     def wait(self) -> None:
         """Side effects follow, so a deposed leader must not go on."""
         super().wait()
         if not (self._is_confirmed or self.has_written):
-            self.before_wait()
+            step_aside()
             if (refusal := self._refusal()) is not None:
                 raise refusal
             self._is_confirmed = True
@@ -103,6 +91,19 @@ class Job(Pipeline):
         return None if term is self._term else NotLeader("the leader was lost while the request ran")
 
 
+class Blocking(Job):
+    """The job of a protocol that answers as it goes. It steps aside when it begins to commit."""
+
+    def __init__(
+        self, store: LocalStore, host: Host | None, term: Term | None, kind: Hashable, work: Callable[[], object]
+    ) -> None:
+        Job.__init__(self, store, host, term, kind, holds_outcome=False)
+        self._work = work
+
+    def work(self) -> None:
+        self._work()
+
+
 def settle_group(jobs: Sequence[Job]) -> None:
     """Returns when the outcomes of these jobs, which have run in this order, may be shown."""
     refusal: Exception | None = None
@@ -110,7 +111,7 @@ def settle_group(jobs: Sequence[Job]) -> None:
     for job, error in zip(reversed(jobs), reversed(settle(jobs)), strict=True):
         if error is None and job.has_written:
             is_confirmed = True
-        elif error is None and job.has_run and not (job._is_confirmed or is_confirmed):
+        elif error is None and not (job._is_confirmed or is_confirmed):
             error = refusal = refusal or job._refusal()
             is_confirmed = refusal is None
         job.error = error or job.error

@@ -5,8 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from concurrent.futures import ThreadPoolExecutor
-
     from phantomdb.core.database import Database
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
@@ -16,8 +14,11 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.callers import Callers
     from phantomdb.server.cluster.view import Host
+    from phantomdb.server.requests.serial import SerialExecutor
     from phantomdb.server.requests.sessions import SessionPool
-    from phantomdb.server.routes.leases import Leases
+    from phantomdb.server.requests.transactions import Transactions
+    from phantomdb.server.requests.workers import Workers
+    from phantomdb.server.users.tickets import Ticket
 
 
 class Provider(Protocol):
@@ -29,11 +30,15 @@ class Provider(Protocol):
     admission: Admission
     callers: Callers
     sessions: SessionPool
-    leases: Leases
-    pool: ThreadPoolExecutor
+    transactions: Transactions
+    threads: Workers
+    flows: set[Cancellation]
     working: dict[Cancellation, Session]
 
     def budget(self, caller: Caller) -> Budget | None: ...
+    def time_left_s(self, caller: Caller) -> float: ...
+    async def ticket(self, caller: Caller) -> Ticket | None: ...
+    def executor(self) -> SerialExecutor: ...
     def require_open(self) -> None: ...
     def require(
         self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, in_transaction: bool = False

@@ -15,12 +15,12 @@ from __future__ import annotations
 import threading
 from collections import deque
 from collections.abc import Callable, Hashable
-from contextlib import suppress
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.support.stopping import thread
 from phantomdb.server.requests.jobs import Job, settle_group
 
 if TYPE_CHECKING:
@@ -31,16 +31,6 @@ STALL_S = 0.004  # for so long the loop waits for a slice
 SHARE_IF_FULL = 8  # the time of slices, as a multiple of the loop's own, while requests are refused
 KINDS_MAX = 1000  # of slow jobs
 MOST_PASSED = 63  # jobs of a kind that step aside at once, after one of them has stalled the loop
-
-
-class Loop(Protocol):
-    """What the executor needs of an event loop."""
-
-    def call_soon(self, callback: Callable[[], object], /) -> object:
-        """Has the loop call it after its next look at the sockets."""
-
-    def call_soon_threadsafe(self, callback: Callable[[], object], /) -> object:
-        """For the delivery of outcomes. It may raise RuntimeError if the loop has ended."""
 
 
 class SlowKinds:
@@ -63,11 +53,16 @@ class SlowKinds:
 
 
 class SerialExecutor:
-    """The queue of one event loop. Methods are for the loop's thread. `on_late` gets the jobs that a slice has left
-    undelivered."""
+    """Runs the jobs of one event loop, in whose thread its methods are called. `call_soon` has the loop call a function
+    after a look at its sockets. `on_late` gets the jobs that are left undelivered when the loop goes on."""
 
-    def __init__(self, loop: Loop, threads: Workers, on_late: Callable[[list[Job]], object] | None = None) -> None:
-        self.loop, self.threads, self.slow, self._on_late = loop, threads, SlowKinds(), on_late
+    def __init__(
+        self,
+        call_soon: Callable[[Callable[[], object]], object],
+        threads: Workers,
+        on_late: Callable[[list[Job]], object] = lambda _: None,
+    ) -> None:
+        self._call_soon, self.threads, self.slow, self._on_late = call_soon, threads, SlowKinds(), on_late
         self.queue: deque[Job] = deque()
         self._due_since: float | None = None  # when the loop was asked to run slices
         self._share = 1
@@ -80,11 +75,15 @@ class SerialExecutor:
         return True
 
     def submit(self, job: Job) -> None:
-        """The job runs after this round of the loop, together with the others that the round has read."""
+        """A job in turn runs after this round of the loop, together with the others that the round has read."""
+        if not job.is_in_turn:
+            self.threads.submit(_run_aside, job)
+            self._on_late([job])
+            return
         self.queue.append(job)
         if self._due_since is None:
             self._due_since = monotonic()
-            self.loop.call_soon(self._run_slices)
+            self._call_soon(self._run_slices)
 
     def _run_slices(self) -> None:
         """Fair sharing: the queue gets as much time as the loop's round has taken. Otherwise a flood of reads or of
@@ -99,7 +98,7 @@ class SerialExecutor:
         finally:
             self._due_since = monotonic() if self.queue else None
             if self.queue:
-                self.loop.call_soon(self._run_slices)
+                self._call_soon(self._run_slices)
 
     def _run_slice(self) -> None:
         current = Slice(self, self.queue.popleft())
@@ -107,13 +106,13 @@ class SerialExecutor:
         if not current.is_over.acquire(timeout=STALL_S):
             current.step_aside(has_stalled=True)
         _deliver(current.ready)
-        if current.late and self._on_late is not None:
+        if current.late:
             self._on_late(current.late)
 
     def close(self) -> None:
-        """Declines the jobs that wait, when the loop has ended."""
+        """Runs the jobs that wait, when the loop has ended."""
         while self.queue:
-            self.queue.popleft().deliver()
+            self._run_slice()
 
 
 class Slice:
@@ -132,20 +131,18 @@ class Slice:
 
     def run(self) -> None:
         queue, slow, job = self._executor.queue, self._executor.slow, self._first
-        deadline = monotonic() + SLICE_S
+        deadline, thread.step_aside = monotonic() + SLICE_S, self.step_aside
         while True:
-            if has_room := job.turns.has_room(job.is_reader):  # for the case that it steps aside
-                job.slice = self
-                if slow.backoffs:
-                    self.note_kind(job.kind)
-                job.perform()
-                del job.slice  # or only the garbage collector could free both
+            job.slice = self
+            if slow.backoffs:
+                self.note_kind(job.kind)
+            job.perform()
+            del job.slice  # or only the garbage collector could free both
             with self._mutex:
                 if self._running is None:
-                    job.note_end()
                     unsettled = [job]
                     break
-                if has_room and slow.backoffs:
+                if slow.backoffs:
                     slow.backoffs.pop(job.kind, None)
                 (self.late if job.needs_settling else self.ready).append(job)
                 if not queue or monotonic() > deadline:
@@ -153,7 +150,8 @@ class Slice:
                     self.is_over.release()
                     break
                 job = self._running = queue.popleft()
-        self._finish(unsettled)
+        thread.step_aside = None
+        _finish(unsettled)
 
     def note_kind(self, kind: Hashable) -> None:
         """Lets the running job step aside at once if jobs of this kind have stalled the loop."""
@@ -166,19 +164,23 @@ class Slice:
             job, self._running = self._running, None
             if job is None:
                 return
-            job.note_aside()
             if has_stalled:
                 self._executor.slow.note_stall(job.kind)
             if self.late:  # the job may be waiting for these very commits
-                self._executor.threads.submit(self._finish, self.late)
+                self._executor.threads.submit(_finish, self.late)
             self.late = [*self.late, job]
             self.is_over.release()
 
-    def _finish(self, jobs: list[Job]) -> None:
-        if jobs:
-            settle_group(jobs)
-            with suppress(RuntimeError):  # the loop has ended
-                self._executor.loop.call_soon_threadsafe(partial(_deliver, jobs))
+
+def _run_aside(job: Job) -> None:
+    job.perform()
+    job.call_in_loop(job.deliver)
+
+
+def _finish(jobs: list[Job]) -> None:
+    if jobs:
+        settle_group(jobs)
+        jobs[0].call_in_loop(partial(_deliver, jobs))
 
 
 def _deliver(jobs: list[Job]) -> None:

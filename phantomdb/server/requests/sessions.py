@@ -1,5 +1,5 @@
-"""A pool of sessions. A new session costs more than a short transaction, so a request borrows one that has served its
-caller's role before."""
+"""The sessions of callers. A connection or a transaction opens its own. A new session costs more than a short
+transaction, so a single request borrows one from a pool."""
 
 from __future__ import annotations
 
@@ -11,12 +11,20 @@ from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.roles import AnyRole
     from phantomdb.server.admission.authentication import Caller
 
 LOGINS_MAX = 256  # with idle sessions
 IDLE_MAX = 16  # sessions of one login
 Idle = list[PooledSession]
+
+
+def open_session(database: Database, caller: Caller, name: str, protocol: str, address: str | None) -> Session:
+    """Returns a new session of the caller in the database `name`."""
+    session = database.session(name, caller.name, caller.role, caller.claims)
+    session.backend.protocol, session.backend.address = protocol, address or ""
+    return session
 
 
 class SessionPool:
@@ -27,7 +35,7 @@ class SessionPool:
         self._database, self._catalogs = database, database.queries.tables.catalogs
         self._idle: Bounded[tuple[str, str, AnyRole, bool], tuple[int, Idle]] = Bounded(LOGINS_MAX)
 
-    def lend(self, database: str, caller: Caller) -> tuple[PooledSession, Idle]:
+    def lend(self, database: str, caller: Caller, protocol: str, address: str | None) -> tuple[PooledSession, Idle]:
         """Returns a session that is as good as new, and the list for give_back()."""
         claims = caller.claims if caller.user is None else caller.user.claims
         login = database, caller.name, caller.role, claims is None
@@ -43,12 +51,14 @@ class SessionPool:
         else:
             if claims is not None:
                 session.replace_claims(claims)
+        session.backend.protocol, session.backend.address = protocol, address or ""
         return session, idle
 
     @staticmethod
-    def give_back(session: PooledSession, idle: Idle) -> None:
-        """Ends whatever the borrower has left in the session."""
-        if len(idle) < IDLE_MAX and session.reset():
+    def give_back(session: PooledSession, idle: Idle, *, is_sound: bool) -> None:
+        """Ends whatever the borrower has left in the session. It is not sound after an interrupt or a lack of memory,
+        which may have come at any point."""
+        if is_sound and len(idle) < IDLE_MAX and session.reset():
             idle.append(session)
         else:
             session.close()

@@ -1,7 +1,7 @@
 """Threads for calls: as many as are needed, since each connection may have a call that waits.
 
-ThreadPoolExecutor would keep every thread that a thousand waiting clients once needed, and its futures, which nobody
-reads here, cost about as much as a short call.
+ThreadPoolExecutor would keep every thread that a thousand waiting clients once needed, and makes a future for each
+call, which costs about as much as a short one.
 """
 
 from __future__ import annotations
@@ -10,9 +10,12 @@ import logging
 import threading
 from collections import deque
 from collections.abc import Callable
+from concurrent.futures import Future
 from contextlib import suppress
 from queue import Empty, SimpleQueue
+from typing import TypeVar
 
+T = TypeVar("T")
 IDLE_S = 30.0  # after which a thread ends
 Task = tuple[Callable[..., object], tuple[object, ...]]
 log = logging.getLogger("phantomdb.server")
@@ -39,6 +42,20 @@ class Workers:
             self._backlog.append((work, arguments))
             with suppress(RuntimeError):  # one of the others takes it when it is done
                 threading.Thread(target=self._run, name=self._name, daemon=True).start()
+
+    def start(self, work: Callable[[], T]) -> Future[T]:
+        """submit(), for a caller that waits for the result."""
+        future: Future[T] = Future()
+        future.set_running_or_notify_cancel()
+
+        def run() -> None:
+            try:
+                future.set_result(work())
+            except BaseException as error:  # noqa: BLE001 - the caller gets it
+                future.set_exception(error)
+
+        self.submit(run)
+        return future
 
     def _run(self) -> None:
         inbox: SimpleQueue[Task | None] = SimpleQueue()

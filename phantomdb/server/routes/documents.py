@@ -202,15 +202,17 @@ async def _answer(
 ) -> Response:
     if method.startswith(_ROUTED):
         _offer(call, collection, arguments.get("filter", arguments.get("document")))
-    to_answer = METHODS[method].to_answer
+    to_answer, kind = METHODS[method].to_answer, hash((collection, method))
     if to_answer is None:
         media_type = wanted(call.request.headers.get("accept", ""), MEDIA_TYPES)
         if media_type is not None:
             return await streamed(call, media_type, partial(write, collection, method, arguments, media_type))
-        return await Pages(call, limit, partial(_documents, collection, method, arguments)).answer(call.request)
+        return await Pages(call, limit, partial(_documents, collection, method, arguments), kind).answer(call.request)
     return Response(
         await call.service.run(
-            call.request, lambda session: encode(to_answer(call_method(session, collection, method, arguments)))
+            call.request,
+            lambda session: encode(to_answer(call_method(session, collection, method, arguments))),
+            kind=kind,
         ),
         media_type=JSON,
     )
@@ -368,7 +370,7 @@ async def get_document(call: Call[None]) -> Response:
             raise NotFound("there is no such document")
         return encode(document)
 
-    return Response(await call.service.run(call.request, work), media_type=JSON)
+    return Response(await call.service.run(call.request, work, kind=get_document), media_type=JSON)
 
 
 async def put_document(call: Call[Document]) -> Response:

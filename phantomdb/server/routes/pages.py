@@ -1,4 +1,4 @@
-"""Results that are read page by page: each answer has the URL of the next page, which a Flow (service.py) computes.
+"""Results that are read page by page: each answer has the URL of the next page, which a Flow computes.
 
     POST /sql --> {"rows", "next": "/pages/TOKEN/2"}        GET /pages/TOKEN/2 --> {"rows", "next": "/pages/TOKEN/3"}
 
@@ -14,7 +14,7 @@ import os
 import secrets
 import tempfile
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from functools import partial
 from typing import IO, TYPE_CHECKING, Any
 
@@ -25,13 +25,12 @@ from starlette.responses import Response
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.server.admission.quotas import readers_part
 from phantomdb.server.failures import NotFound
-from phantomdb.server.requests.flows import Flow
+from phantomdb.server.requests.flows import left
+from phantomdb.server.requests.leases import Lease
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
-from phantomdb.server.service import left
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.server.admission.authentication import Caller
 
 FIRST_BATCH = 8  # items encoded at first; later as many as their size allows
 BATCH = 1000
@@ -49,10 +48,14 @@ def page_bytes_max(call: Call[Any]) -> int:
 
 class Pages:
     """The pages of one result. `work(session, pages, give)` passes each page to `give`, except the last, which it
-    returns."""
+    returns. `kind`: as for Service.run."""
 
     def __init__(
-        self, call: Call[Any], limit: int | None, work: Callable[[Session, Pages, Callable[[bytes], None]], bytes]
+        self,
+        call: Call[Any],
+        limit: int | None,
+        work: Callable[[Session, Pages, Callable[[bytes], None]], bytes],
+        kind: Hashable,
     ) -> None:
         self._service, self._caller = call.service, call.service.caller(call.request)
         options = call.service.options
@@ -62,67 +65,53 @@ class Pages:
         node = "" if member is None else f"{member.replica}."  # see relay.py
         self._token = node + call.service.token_prefix + secrets.token_urlsafe(16)
         self._address = f"{call.request.scope.get('root_path', '')}/pages/{self._token}"
-        self._flow: Flow[bytes] = Flow(call.service, call.request, partial(self._compute, work))
+        self._flow = call.service.flow(call.request, partial(self._compute, work), kind)
         self._file: IO[bytes] | None = None
         self._ends = [0]  # of the pages in that file
         self._number, self._text = 0, b""
-        self._timer: asyncio.TimerHandle | None = None
 
     async def answer(self, request: Request, number: int = 1) -> Response:
-        return Response(await self._page(request, number), media_type=JSON)
-
-    async def _page(self, request: Request, number: int) -> bytes:
         """Raises NotFound unless it is the next page or the latest one."""
-        if number == self._number and self._text:
-            return self._text
-        is_stored = self._flow.is_ended and number < len(self._ends)
-        if number != self._number + 1 or (self._flow.is_ended and not is_stored):
-            raise NotFound("this page has been read; pages must be read in order")
-        if self._timer is not None:
-            self._timer.cancel()
-        self._number, self._text = number, b""
-        cursors = self._service.cursors
-        cursors.pop(self._token, None)
-        try:
-            self._text = await (
-                asyncio.to_thread(self._stored, number) if is_stored else self._flow.next(partial(left, request))
-            )
-        except BaseException:
-            self.close()
-            raise
-        if number > 1 or not self._flow.is_ended or self._file is not None:
-            self._make_room()
-            cursors[self._token] = self  # the newest is the last
-            self._timer = asyncio.get_running_loop().call_later(self._service.options.page_lease_s, self.close)
-        return self._text
+        if number != self._number or not self._text:
+            is_stored = self._flow.is_ended and number < len(self._ends)
+            is_next = number == self._number + 1 and (self._text or number == 1)
+            if not is_next or (self._flow.is_ended and not is_stored):
+                raise NotFound("this page has been read; pages must be read in order")
+            self._number, self._text = number, b""
+            try:
+                self._text = await (
+                    asyncio.to_thread(self._stored, number) if is_stored else self._flow.next(partial(left, request))
+                )
+            except BaseException:
+                self._service.results.end(self._token)
+                self._flow.close()
+                raise
+            if number == 1 and (not self._flow.is_ended or self._file is not None):
+                self._make_room()
+                self._service.results.add(
+                    Lease(self._token, self._caller, self, self._service.options.page_lease_s, self._close)
+                )
+        return Response(self._text, media_type=JSON)
 
     def _make_room(self) -> None:
         """Closes the result that was read least recently, if there are too many. A reader never closes a writer's,
         and a user who has several closes one of these."""
-        others: list[Pages] = list(self._service.cursors.values())
-        limit = self._service.options.results_max
+        others, limit = self._service.results.idle(), self._service.options.results_max
         is_full = len(others) >= limit
         if self._caller.is_reader:
-            others = [other for other in others if other._caller.is_reader]
+            others = [other for other in others if other.caller.is_reader]
             is_full = is_full or len(others) >= readers_part(limit)
         if (user := self._caller.user) is not None:
-            own = [other for other in others if other._caller.user and other._caller.user.subject == user.subject]
+            own = [other for other in others if other.caller.user and other.caller.user.subject == user.subject]
             if len(own) >= self._service.options.user_threads:
                 is_full, others = True, own
         if is_full and others:
-            others[0].close()
+            self._service.results.end(others[0].name)
 
-    def close(self) -> None:
-        """Release the result; no more pages can be read."""
-        self._service.cursors.pop(self._token, None)
-        if self._timer is not None:
-            self._timer.cancel()
+    def _close(self) -> None:
         self._flow.close()
         if self._file is not None:
             self._file.close()
-
-    def is_for(self, caller: Caller) -> bool:
-        return caller == self._caller
 
     # ---- in the thread
 
@@ -148,7 +137,7 @@ class Pages:
             if self._file is None:
                 folder = session.engine.store.options.temporary_folder
                 self._file = tempfile.TemporaryFile(dir=folder)  # noqa: SIM115  it outlasts the request
-                weakref.finalize(self, self._file.close)  # a server that stops closes no pages
+                weakref.finalize(self, self._file.close)  # if the work fails
             self._file.write(page)
             self._file.flush()
         except OSError as error:
@@ -164,7 +153,7 @@ class Pages:
     @property
     def is_alone(self) -> bool:
         """Whether the request is outside a client's transaction."""
-        return self._flow.lease is None
+        return self._flow.execution.lease is None
 
     def after(self, number: int, has_more: bool) -> dict[str, object]:
         """The fields of a page that refer to the next one."""
@@ -193,10 +182,10 @@ class PagePath(msgspec.Struct):
 
 
 async def get(call: Call[None]) -> Response:
-    pages: Pages | None = call.service.cursors.get(call.path.token)
-    if pages is None or not pages.is_for(call.service.caller(call.request)):
-        raise NotFound("this result is no longer there; ask for it again")
-    return await pages.answer(call.request, call.path.page)
+    with call.service.results.use(call.path.token, call.service.caller(call.request)) as found:
+        if not isinstance(found, Pages):
+            raise NotFound("this result is no longer there; ask for it again")
+        return await found.answer(call.request, call.path.page)
 
 
 OPERATIONS = (

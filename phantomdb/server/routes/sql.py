@@ -99,7 +99,7 @@ async def post(call: Call[Statement]) -> Response:
     media_type = wanted(call.request.headers.get("accept", ""), FILE_FORMATS)
     if media_type is not None:
         return await _stream(call, media_type)
-    return await Pages(call, call.body.limit, _paged(call.body)).answer(call.request)
+    return await Pages(call, call.body.limit, _paged(call.body), hash(call.body.sql)).answer(call.request)
 
 
 async def _offer(call: Call[Statement], offer: Callable[[int, bool], None]) -> None:

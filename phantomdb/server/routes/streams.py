@@ -11,6 +11,7 @@ from __future__ import annotations
 import io
 import logging
 from collections.abc import AsyncIterator, Callable, Collection
+from contextlib import ExitStack
 from functools import partial
 from typing import IO, TYPE_CHECKING, Any, cast
 
@@ -22,9 +23,8 @@ from phantomdb.core.files.files import FileFormat
 from phantomdb.core.query.result.portions import portions
 from phantomdb.core.values.json_outputs import json_lines
 from phantomdb.server.failures import NotAcceptable, code_of
-from phantomdb.server.requests.flows import Flow
+from phantomdb.server.requests.flows import left
 from phantomdb.server.routes.operations import Call
-from phantomdb.server.service import left
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream
@@ -98,10 +98,15 @@ async def streamed(call: Call[Any], media_type: str, write: Callable[[Session, P
 
     def work(session: Session, give: Callable[[bytes], None]) -> bytes:
         file = Pieces(give)
-        write(session, file, flow.lease is None)
+        write(session, file, flow.execution.lease is None)
         return file.rest()
 
-    flow: Flow[bytes] = Flow(call.service, call.request, work, is_stream=True)
+    service, caller = call.service, call.service.caller(call.request)
+    with ExitStack() as stack:
+        stack.callback(service.hold(caller, "streams", service.options.user_threads))
+        stack.callback(service.streams.take(caller.is_reader).release)
+        flow = service.flow(call.request, work)
+        flow.on_end = stack.pop_all().close
     first = await flow.next(partial(left, call.request))
 
     async def pieces() -> AsyncIterator[bytes]:

@@ -3,13 +3,14 @@
     POST /transactions -> token       Phantom-Transaction: token, on any route       POST /transactions/TOKEN/commit
                                         one request at a time; each renews the lease
 
-A client that is gone does not keep a transaction open: when the lease runs out it is rolled back (leases.py).
+A client that is gone does not keep a transaction open: when the lease runs out it is rolled back (requests/).
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Literal
 
 import msgspec
@@ -19,15 +20,18 @@ from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import QueryError, TransactionAborted
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.server import failures
+from phantomdb.server.callers import ADDRESS
 from phantomdb.server.failures import NotFound
 from phantomdb.server.node.receipt_store import ReceiptStore
-from phantomdb.server.routes.leases import receipt_key_of
+from phantomdb.server.requests.execution import Execution
+from phantomdb.server.requests.flows import Flow, left
+from phantomdb.server.requests.sessions import open_session
+from phantomdb.server.requests.transactions import receipt_key_of
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
-from phantomdb.server.service import left
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.server.routes.leases import Lease, Outcome
+    from phantomdb.server.requests.transactions import OpenTransaction, Outcome
 
 
 class Begin(msgspec.Struct, forbid_unknown_fields=True):
@@ -60,35 +64,35 @@ async def begin(call: Call[Begin]) -> Response:
     duration_s = min(max(body.lease_s or service.options.transaction_lease_s, 0.1), longest_s)
 
     def work(of_request: Session) -> Session:
-        session = service.database.session(of_request.name, caller.name, caller.role, caller.claims)
+        session = open_session(service.database, caller, of_request.name, "http", address)
         session.begin(body.isolation, read_only=body.read_only)
         return session
 
-    place = service.leases.quota.take(caller.is_reader)
+    place, address = service.limits.transactions.take(caller.is_reader), ADDRESS.get()
     try:
         session = await service.run(call.request, work)
-        lease = service.leases.open(caller, session, duration_s, place, service.token_prefix)
+        token = service.transactions.open(caller, session, duration_s, place, service.token_prefix)
     except BaseException:
         place.release()
         raise
-    ReceiptStore.of(session.engine).sweep_if_due(service.pool.submit)
-    return json_response(Begun(lease.token, duration_s), 201)
+    ReceiptStore.of(session.engine).sweep_if_due(service.threads.submit)
+    return json_response(Begun(token, duration_s), 201)
 
 
 async def commit(call: Call[None]) -> Response:
     """A client that lost the answer may repeat the request, and gets the same."""
 
-    def work(lease: Lease) -> None:
-        session = lease.session
-        session.commits, lease.outcome = lease, "rolled_back"
+    def work(transaction: OpenTransaction) -> None:
+        session = transaction.session
+        session.commits, transaction.outcome = transaction, "rolled_back"
         try:
             if session.transaction_state.is_failed:
                 session.rollback()
                 raise TransactionAborted("a statement of the transaction had failed; it has been rolled back")
             session.commit()
         except (RetryableConflict, QueryError) as error:
-            if isinstance(error, RetryableConflict) or lease.outcome == "rolled_back":  # or it may be committed
-                lease.outcome = error
+            if isinstance(error, RetryableConflict) or transaction.outcome == "rolled_back":  # or it may be committed
+                transaction.outcome = error
             raise
 
     outcome = await _end(call, work) or "committed"
@@ -100,30 +104,33 @@ async def commit(call: Call[None]) -> Response:
 
 
 async def rollback(call: Call[None]) -> Response:
-    def work(lease: Lease) -> None:
-        lease.session.rollback()
-        lease.outcome = "rolled_back"
+    def work(transaction: OpenTransaction) -> None:
+        transaction.session.rollback()
+        transaction.outcome = "rolled_back"
 
     if await _end(call, work) == "committed":
         raise NotFound("there is no such transaction: it has been committed")
     return json_response(Ended("rolled_back"))
 
 
-async def _end(call: Call[None], work: Callable[[Lease], None]) -> Outcome:
+async def _end(call: Call[None], work: Callable[[OpenTransaction], None]) -> Outcome:
     """Ends the transaction by `work`, which waits for no turn since others may wait for its locks. If it has ended
     before, returns how. Raises NotFound if that is not known."""
     service, token = call.service, call.path.token
     caller = service.caller(call.request)
     try:
-        lease = service.leases.find(token, caller)
+        lease = service.transactions.take(token, caller)
     except NotFound:
-        if (outcome := service.leases.outcome(token, caller)) is not None:
+        if (outcome := service.transactions.outcome(token, caller)) is not None:
             return outcome
         await asyncio.to_thread(service.require)  # the leader may have the receipt, which is kept for a day
         if ReceiptStore.of(service.database.queries).get(receipt_key_of(token)) is None:
             raise
         return "committed"
-    await service.run_for(caller, lambda _: work(lease), lambda: left(call.request), lease, needs_turn=False)
+    execution = Execution(service, caller, lease)
+    flow = Flow(execution, partial(execution.run, lambda _: work(lease.value)))
+    flow.needs_turn = False
+    await flow.next(partial(left, call.request))
     return None
 
 

@@ -28,7 +28,7 @@ from phantomdb.protocol.sockets import short
 from phantomdb.server import failures
 from phantomdb.server.delivery import Delivery
 from phantomdb.server.node.shared import listening
-from phantomdb.server.routes.leases import HEADER
+from phantomdb.server.requests.transactions import HEADER
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send

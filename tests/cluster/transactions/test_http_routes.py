@@ -21,7 +21,7 @@ from phantomdb.frontends.sql.routines import transactions
 from phantomdb.server.cluster import relay
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.delivery import Delivery
-from phantomdb.server.routes.leases import Leases, TransactionBusy
+from phantomdb.server.requests.transactions import TransactionBusy, Transactions
 from phantomdb.server.service import Service
 from phantomdb.server.users.tickets import Ticket
 from tests.support.cluster.servers import Nearby, eventually, status
@@ -178,16 +178,16 @@ def test_a_commit_that_is_sent_again_is_never_said_to_have_done_nothing(
         elif then != "is not reached":
             await ask(self, attempt, *rest)
 
-    def take_later(leases: Leases, lease: Any) -> None:
+    def take_later(transactions, token, caller):
         if then == "is busy" or len(attempts) == 2:
             raise TransactionBusy
-        take(leases, lease)
+        return take(transactions, token, caller)
 
-    (nodes, client), ask, take, attempts = cluster, relay.Relay._ask, Leases.take, list[object]()
+    (nodes, client), ask, take, attempts = cluster, relay.Relay._ask, Transactions.take, list[object]()
     follower = nodes[0].host.member.identity.locations[status(nodes[0])["leader"] % 3 + 1].http
     token = client.post("/transactions", json={}).json()["transaction"]
     monkeypatch.setattr(relay.Relay, "_ask", lose_first)
-    monkeypatch.setattr(Leases, "take", take_later)
+    monkeypatch.setattr(Transactions, "take", take_later)
     monkeypatch.setattr(relay, "SEARCH_S", 60 if then == "is busy once" else 0.05)
     answer = client.post(f"{follower}/transactions/{token}/commit")
     assert '"committed"' in answer.text if then == "is busy once" else "commit_unknown" in answer.text

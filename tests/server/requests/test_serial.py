@@ -244,7 +244,7 @@ def test_a_deposed_leader_refuses_the_reads_that_no_commit_has_followed_and_no_w
     run_slices, submit = serial.SerialExecutor._run_slices, serial.SerialExecutor.submit
 
     def when_all_have_come(executor):
-        executor.loop.call_soon(partial(run_slices if len(made) >= 3 else when_all_have_come, executor))
+        executor._call_soon(partial(run_slices if len(made) >= 3 else when_all_have_come, executor))
 
     def unconfirmed(executor, job):
         job._is_confirmed = len(made) >= 3
@@ -309,9 +309,9 @@ def test_the_queue_gets_its_share_of_a_long_round(monkeypatch, round_slices, has
         clock[0] += 10
 
     monkeypatch.setattr(serial.SerialExecutor, "_run_slice", run_slice)
-    executor = serial.SerialExecutor(SimpleNamespace(call_soon=due.append), None)
+    executor = serial.SerialExecutor(due.append, None)
     for _ in range(100):
-        executor.submit(SimpleNamespace(is_reader=False))
+        executor.submit(SimpleNamespace(is_reader=False, is_in_turn=True))
     assert executor.refuses(100 if has_refused else 101, is_reader=False) == has_refused
     clock[0] += 10 * round_slices + 1
     due.pop()()

@@ -143,7 +143,9 @@ def test_context_variables_end_with_their_request():
 def test_a_lock_ends_with_the_transaction_of_its_token(end):
     with served(SCHEMA) as client:
         token = client.post("/transactions").json()["transaction"]
-        session = client.service.leases._leases[token].session  # so that no garbage collection ends the lock
+        session = client.service.transactions.leases._leases[
+            token
+        ].value.session  # so that no garbage collection ends the lock
         client.sql("SELECT pg_advisory_lock(4); DELETE FROM note", headers={"Phantom-Transaction": token})
         assert client.post(f"/transactions/{token}/{end}").status_code == 200
         assert client.rows("SELECT pg_try_advisory_lock(4)") == [[True]] and not session.in_transaction

@@ -217,13 +217,13 @@ cdef class DirectRun(RunCounter):
             holder.require_locks()
         if must_wait_for(session, self.used):
             return None
-        if commits is not None:
-            commits.begin()
+        if commits is not None or request is not None:
+            session.complete_commit()
         changes = session.lone_changes
         if changes is None:
             changes = session.lone_changes = LoneChanges(session.engine.store.engine, session.engine.transaction_bytes)
         return changes.run(settings.default_isolation == "serializable", self.version_row, self.fences, apply,
-                           parameters, self.errors, commits)
+                           parameters, self.errors, commits, None if request is None else session)
 
     cdef object applied_within(self, SessionFields session, RowsFields rows, apply, parameters):
         """Applies the change in the open transaction."""

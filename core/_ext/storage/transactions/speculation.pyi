@@ -1,7 +1,6 @@
 from collections.abc import Sequence
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.transactions.key_transaction import KeyTransactionFields
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 class Speculation:
@@ -17,7 +16,7 @@ class Speculation:
     def read_ahead(self, core: TransactionCore, guard: bytes) -> None:
         """Moves the snapshot of a new, optimistic transaction to the newest logged commit. The snapshot stays if the
         value of the internal key `guard` differs there, on a follower, and with sharded tables."""
-    def log_commit(self, transaction: KeyTransactionFields) -> bool:
+    def log_commit(self, core: TransactionCore) -> bool:
         """Validates, logs and ends a transaction that has writes and no locks. False: the transaction is large, would
         have to wait or fails, and nothing has happened. After True, settle() must follow soon: closing waits for it."""
 

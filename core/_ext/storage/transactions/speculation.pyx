@@ -16,7 +16,6 @@ from ..engine cimport DURABILITY_COMMIT, Engine
 from ..keyspace cimport read_key
 from ..platform cimport load_u32, load_u64, mutex_lock, mutex_unlock
 from ..status cimport FAILED, NO_OFFSET, fail, raise_status
-from .key_transaction cimport KeyTransactionFields
 from .transaction cimport TRANSACTION_COMMITTED, TransactionCore
 
 from .open_commits import log_commit
@@ -60,8 +59,7 @@ cdef class Speculation:
             move_snapshot(engine, visible_ts, logged_ts)
             core.snapshot_ts = self.timestamp = logged_ts
 
-    def log_commit(self, KeyTransactionFields transaction not None):
-        cdef TransactionCore core = transaction.core
+    def log_commit(self, TransactionCore core not None):
         cdef uint32_t cuts
         if self.end_lsn or self.engine.durability != DURABILITY_COMMIT:
             return False

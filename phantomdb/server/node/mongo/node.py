@@ -100,11 +100,7 @@ class WireNode:
 
     def new_session(self) -> Session:
         """Returns a session of the client's caller."""
-        caller = self._client.caller
-        assert caller is not None
-        session = self._server.database.session("main", caller.name, caller.role)
-        session.backend.protocol, session.backend.address = self._client.protocol, self._client.origin.address or ""
-        return session
+        return self._client.open_session(self._server.database)
 
     def admit(self, name: str, work: Callable[[], bytes], running: Cancellation, *, is_statement: bool) -> bytes:
         if self._client.is_closed:  # interrupt() may have met the earlier cancellation

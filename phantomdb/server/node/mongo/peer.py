@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from phantomdb.core.frontends.interfaces import HostedFrontend, WireFrontend
+    from phantomdb.core.storage.term import Term
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.server_state import ServerState
@@ -104,6 +105,10 @@ class WirePeer(Answering):
             if awaits_answer:
                 self._set_paused(True)
             return awaits_answer
+
+    def _start_work(self, term: Term | None = None) -> None:
+        """Any thread may call this. A login takes long, and so runs aside."""
+        self._server.run_in_turn(self._work, term, id(self) if self._is_admitted else None)
 
     def wake(self) -> None:
         """Lets the conversation send what it has. Any thread may call this."""

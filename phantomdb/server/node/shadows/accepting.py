@@ -72,7 +72,7 @@ class LinkedPeer(ShadowEnd, WirePeer):
         """For any thread that holds the mutex."""
         Sender._put(self, self._framing.framed(body))
 
-    def _stand_in(self) -> tuple[frames.Hello, Caller]:
+    def _stand_in(self) -> frames.Hello:
         """Begins _begin(). Raises Unauthorized if this node does not know the client's key."""
         hello, keys = self._hello, self._server.admission.keys
         assert hello is not None
@@ -81,7 +81,7 @@ class LinkedPeer(ShadowEnd, WirePeer):
         if (key is None) != (not hello.key_id) or not keys.knows(caller):
             raise Unauthorized
         self.client.stand_in(caller, hello.address)
-        return hello, caller
+        return hello
 
     def _answer_hello(self) -> None:
         """Ends _begin()."""

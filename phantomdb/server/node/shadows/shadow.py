@@ -64,10 +64,10 @@ class ShadowPeer(LinkedPeer, HostedPeer):
 
     def _begin(self) -> Conversation:
         """In a thread of the pool. Raises Unauthorized if this node does not know the client's key."""
-        hello, caller = self._stand_in()
+        hello = self._stand_in()
         conversation = self._conversation = super()._begin()
         self._host.is_shadow = True
-        session = self._host.begin_session(self._server.database.session(hello.database, caller.name, caller.role))
+        session = self._host.begin_session(self.client.open_session(self._server.database, hello.database))
         session.backend.become_shadow(hello.pid, hello.started_s)
         self._moving.begin_as_shadow(session)
         self._counterpart, self._passes_data = self._moving.counterpart(), True

@@ -69,7 +69,8 @@ def _reading(session: Session, source: Source) -> Iterator[Rows]:
 
 
 async def _answer(call: Call[B], work: Callable[[Session], object]) -> Response:
-    return Response(await call.service.run(call.request, lambda session: encode(work(session))), media_type=JSON)
+    answer = await call.service.run(call.request, lambda session: encode(work(session)), kind=type(call.body))
+    return Response(answer, media_type=JSON)
 
 
 def _page(limit: int, bytes_max: int, rows: Iterator[GridRow]) -> tuple[list[GridRow], bool]:
