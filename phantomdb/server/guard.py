@@ -4,6 +4,7 @@ An ASGI middleware. It leaves in the scope's state
 
     caller      Caller, or the error for a route that needs one; pages and /health need none
     headers     by their names in lower case
+    traits      that its route has declared (routes/declared.py)
     ticket      of a user, once a route has admitted the request (users/tickets.py)
     error       a route's code for the log, if the request has failed although its status says otherwise
 
@@ -33,7 +34,7 @@ from phantomdb.server.admission.client import SLOW_S
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT
 from phantomdb.server.interpreter import switch_interval
 from phantomdb.server.logs import caller_facts
-from phantomdb.server.routes.declared import route_of
+from phantomdb.server.routes.declared import Declarations, route_of
 from phantomdb.server.users.exposure import EXPOSURE, NOTHING, Exposure
 
 if TYPE_CHECKING:
@@ -49,8 +50,8 @@ log = logging.getLogger("phantomdb.server")
 class Guard:
     """Wraps the application."""
 
-    def __init__(self, app: ASGIApp, service: Service) -> None:
-        self._app, self._service = app, service
+    def __init__(self, app: ASGIApp, service: Service, declarations: Declarations) -> None:
+        self._app, self._service, self._declarations = app, service, declarations
         self._secret, self._signed = b"", lru_cache(64)(self._sign)
         self._own_exposure = service.exposure.following(service.database.queries)
 
@@ -71,7 +72,7 @@ class Guard:
         if service.host is not None and service.host.member is not None:
             address, exposure = self._address(scope, headers, address), self._exposure(scope, headers, exposure)
         caller = DatabaseClosed() if service.is_closing else await service.callers.of(address, headers, scope)
-        state["caller"] = caller
+        state["caller"], state["traits"] = caller, self._declarations.of(scope)
         EXPOSURE.set(exposure)
         if service.options.traces is not None:
             TRACE_PARENT.set(headers.get("traceparent", ""))
@@ -84,13 +85,7 @@ class Guard:
                 place = service.limits.connections.take(True)
             except Overloaded as error:
                 state["caller"] = error
-        # The body may be a file for /import, wherever the server is mounted.
-        if (
-            scope["method"] == "POST"
-            and scope["path"].endswith("/import")
-            and isinstance(caller, Caller)
-            and not is_reader
-        ):
+        if state["traits"].takes_file and isinstance(caller, Caller) and not is_reader:
             exchange = _Exchange(scope, receive, send, service.options.file_bytes_max, service.options.file_timeout_s)
         else:
             exchange = _Exchange(scope, receive, send, service.limits.message_bytes, service.options.body_timeout_s)

@@ -32,7 +32,7 @@ from phantomdb.server.admission.admission import Admission
 from phantomdb.server.backups import operations as backup
 from phantomdb.server.cluster import operations as cluster
 from phantomdb.server.cluster.relay import Relay
-from phantomdb.server.graphql.http import GraphqlEndpoint
+from phantomdb.server.graphql import http as graphql_http
 from phantomdb.server.guard import Guard
 from phantomdb.server.lifetime import Lifetime
 from phantomdb.server.options import ServerOptions
@@ -51,6 +51,7 @@ from phantomdb.server.routes import (
     transactions,
 )
 from phantomdb.server.routes.databases import DatabasePaths
+from phantomdb.server.routes.declared import Declarations
 from phantomdb.server.routes.openapi import with_description
 from phantomdb.server.routes.operations import routes
 from phantomdb.server.routes.rows import operations as rows
@@ -85,6 +86,10 @@ OPERATIONS = (
     *key_list.OPERATIONS,
     *access.OPERATIONS,
     *cluster.OPERATIONS,
+)
+_DESCRIBED = with_description(OPERATIONS)
+DECLARATIONS = Declarations(
+    [*graphql_http.DECLARED, *console.DECLARED, *((one.method, one.path, one.traits) for one in _DESCRIBED)]
 )
 
 
@@ -131,19 +136,19 @@ def application_of(
         finally:
             await asyncio.to_thread(lifetime.close)
 
-    graphql = GraphqlEndpoint(service)
+    graphql = graphql_http.GraphqlEndpoint(service)
     app = Starlette(
         routes=[
             *graphql.routes,
             *console.routes(service),
-            *routes(with_description(OPERATIONS)),
+            *routes(_DESCRIBED),
             *_routes_of_frontends(service),
         ],
         middleware=[
             *_behind_proxies(service.options),
             *_cross_origin(service.options, has_cookies=service.login is not None),
             Middleware(DatabasePaths),
-            Middleware(Guard, service=service),
+            Middleware(Guard, service=service, declarations=DECLARATIONS),
             *([] if host is None else [Middleware(Relay, host=host)]),
             Middleware(Idempotency, service=service),
             Middleware(graphql.first),
@@ -158,6 +163,7 @@ def application_of(
     )
     lifetime = Lifetime(service, listeners, tls, is_embedded=is_embedded)  # last: nothing fails after it
     app.state.service, app.state.backups, app.state.lifetime = service, lifetime.backups, lifetime
+    app.state.declarations = DECLARATIONS
     return app
 
 

@@ -12,6 +12,7 @@ from starlette.responses import Response
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role
+from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 if TYPE_CHECKING:
@@ -116,13 +117,23 @@ async def take_base(call: Call[None]) -> Response:
 
 
 OPERATIONS = (
-    HttpOperation("GET", "/backups", backups, "The state of the scheduled backups", answer=Backups),
-    HttpOperation("POST", "/backups", take_base, "Begin a base backup now", answer=Backups, status=202),
+    HttpOperation(
+        "GET",
+        "/backups",
+        backups,
+        "The state of the scheduled backups",
+        Traits(effect="none", needs_owner=True),
+        answer=Backups,
+    ),
+    HttpOperation(
+        "POST", "/backups", take_base, "Begin a base backup now", Traits(needs_owner=True), answer=Backups, status=202
+    ),
     HttpOperation(
         "POST",
         "/backup",
         backup,
         "Copy the database to a folder of the server's machine",
+        Traits("asked", needs_owner=True),
         body=BackupRequest,
         answer=Backup,
         status=201,

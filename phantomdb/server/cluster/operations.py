@@ -12,6 +12,7 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role
 from phantomdb.server.cluster.status import Status
+from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 
@@ -45,8 +46,21 @@ async def transfer(call: Call[TransferRequest]) -> Response:
 
 
 OPERATIONS = (
-    HttpOperation("GET", "/cluster", status, "The nodes of the cluster, and how far each is behind", answer=Status),
     HttpOperation(
-        "POST", "/cluster/transfer", transfer, "Let another node lead", body=TransferRequest, answer=NewLeader
+        "GET",
+        "/cluster",
+        status,
+        "The nodes of the cluster, and how far each is behind",
+        Traits("leader if any", "none", needs_owner=True),
+        answer=Status,
+    ),
+    HttpOperation(
+        "POST",
+        "/cluster/transfer",
+        transfer,
+        "Let another node lead",
+        Traits(effect="ends term", needs_owner=True),
+        body=TransferRequest,
+        answer=NewLeader,
     ),
 )

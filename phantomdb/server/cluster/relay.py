@@ -49,15 +49,9 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
     from phantomdb.server.cluster.view import Host, MemberView
 
-OWN = frozenset(("/", "/graphiql", "/openapi.json", "/health", "/ready", "/metrics", "/backup", "/caller"))
-READABLE = ("/sql", "/pages", "/collections", "/catalog")
-STATEMENTS = ("/sql", "/graphql", "/collections", "/rows")
 PAGE = re.compile(r"/pages/(\d{1,9})\.")  # a token begins with the number of its node
 PASSED_ON = b"phantomdb-passed-on"  # the header of a forwarded request
 TO_ROWS = b"rows"  # its value on the way to the leader of a group
-STATUS = "/cluster"
-TRANSFER = "/cluster/transfer"  # it ends the term itself, and leaves no trace in it
-IDEMPOTENT = re.compile(r"/transactions(/[^/]+/(commit|rollback))?")  # of the requests by POST; a commit has a receipt
 SEARCH_S = 2.5  # how long a request tries to reach a leader that is known
 GRACE_S, TRANSFER_GRACE_S = 0.5, 2.0  # for the answer of a leader that has stepped down
 PAUSE_S = 0.02
@@ -113,8 +107,7 @@ class Relay:
             return self._app(scope, receive, partial(self._send_of_lifespan, send))
         MAX_STALENESS_S.set(None)  # a request may inherit the context of the one before it
         TERM.set(None)
-        member, path = self._host.member, scope["path"]
-        if member is None or path in OWN or path.startswith("/console/"):
+        if (member := self._host.member) is None or scope["state"]["traits"].node == "asked":
             return self._app(scope, receive, send)
         return self._relay(member, scope, receive, send)
 
@@ -139,7 +132,7 @@ class Relay:
 
     async def _route(self, member: MemberView, scope: Scope, receive: Receive, send: Send) -> None:
         term, headers, holder = member.term, dict(scope["headers"]), _holder(member, scope)
-        passed_on = headers.get(PASSED_ON)
+        passed_on, node = headers.get(PASSED_ON), scope["state"]["traits"].node
         if holder is not None:
             await (
                 self._app(scope, receive, send)
@@ -154,13 +147,10 @@ class Relay:
             MAX_STALENESS_S.set(max_staleness_s)
             await self._app(scope, receive, send)
         elif (
-            member.is_sound
-            and passed_on in (None, TO_ROWS)
-            and scope["path"].startswith(STATEMENTS)
-            and b"phantom-transaction" not in headers
+            member.is_sound and passed_on in (None, TO_ROWS) and node == "any" and b"phantom-transaction" not in headers
         ):
             await self._answer_in_any_term(member, scope, receive, send)
-        elif scope["path"] == STATUS and not member.leader and passed_on is None:  # it tells what this node sees
+        elif node == "leader if any" and not member.leader and passed_on is None:  # it tells what this node sees
             await self._app(scope, receive, send)
         elif term.leads and passed_on in (None, _mark(member.consensus_term)):
             await self._answer_here(member, term, scope, receive, send)
@@ -194,7 +184,7 @@ class Relay:
                 await send(message)
 
         if member.is_sharded and body.is_buffered and PASSED_ON not in dict(scope["headers"]):
-            scope["state"]["offer"] = partial(_offer, member)  # for the routes of STATEMENTS
+            scope["state"]["offer"] = partial(_offer, member)
         while True:
             may_repeat = time.monotonic() < deadline
             try:
@@ -257,8 +247,8 @@ class Relay:
 
     async def _at_leader(self, member: MemberView, scope: Scope, body: _Body, send: Send) -> None:
         """Asks until a leader answers. Raises NotLeader, CommitUnknown, and the errors of reading the body."""
-        deadline, may_have_committed = None, False
-        grace_s = TRANSFER_GRACE_S if scope["path"] == TRANSFER else GRACE_S
+        deadline, may_have_committed, effect = None, False, scope["state"]["traits"].effect
+        grace_s = TRANSFER_GRACE_S if effect == "ends term" else GRACE_S
         try:
             while True:
                 attempt = await _attempt(member)
@@ -272,7 +262,7 @@ class Relay:
                 is_idempotent = is_lost and await _is_idempotent(member, attempt, scope)
                 if not attempt.delivery.must_run_again(is_idempotent=is_idempotent):
                     break
-                may_have_committed |= is_lost and scope["path"].endswith("/commit")
+                may_have_committed |= is_lost and effect == "commits"
                 deadline = deadline or time.monotonic() + SEARCH_S
                 if body.is_used_up or time.monotonic() > deadline:
                     if holder is None:
@@ -373,7 +363,7 @@ def _near(scope: Scope) -> float | None:
     if (
         headers.get(b"phantom-read") != b"nearest"
         or b"phantom-transaction" in headers
-        or not scope["path"].startswith(READABLE)
+        or not scope["state"]["traits"].reads_nearest
     ):
         return None
     try:
@@ -409,17 +399,14 @@ async def _attempt(member: MemberView) -> _Attempt:
 
 async def _is_idempotent(member: MemberView, attempt: _Attempt, scope: Scope) -> bool:
     """Whether a request that was lost with its leader may be sent to the next one."""
-    if IDEMPOTENT.fullmatch(scope["path"]) or has_key(scope):
-        return True
-    is_inside = b"phantom-transaction" in dict(scope["headers"])
-    # Even a GraphQL query commits, if it reads a view that calls a function.
-    if scope["method"] in ("GET", "HEAD") and (is_inside or not scope["path"].startswith(STATEMENTS)):
+    traits, is_inside = scope["state"]["traits"], "phantom-transaction" in scope["state"]["headers"]
+    if traits.is_idempotent(in_transaction=is_inside) or traits.effect == "commits" or has_key(scope):
         return True
     if member.is_sharded and not is_inside:
         return False  # without a transaction's receipt, a commit in groups leaves nothing in the root's log
     return (
         attempt.after is not None
-        and scope["path"] != TRANSFER
+        and traits.effect != "ends term"
         and await asyncio.to_thread(member.has_ended_at, attempt.term, attempt.after)
     )
 

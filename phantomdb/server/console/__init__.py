@@ -21,6 +21,8 @@ from starlette.responses import FileResponse, RedirectResponse
 from starlette.routing import BaseRoute, Mount, Route
 from starlette.staticfiles import StaticFiles
 
+from phantomdb.server.routes.declared import OF_NODE
+
 if TYPE_CHECKING:
     from starlette.requests import Request
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
@@ -29,6 +31,7 @@ if TYPE_CHECKING:
 
 STATIC = Path(__file__).with_name("static")
 VENDOR = STATIC / "vendor"  # made by libraries/; a build without npm has none
+DECLARED = [("GET", path, OF_NODE) for path in ("/", "/graphiql", "/console/{file:path}")]
 
 POLICY = (
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "

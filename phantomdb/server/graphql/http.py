@@ -34,6 +34,7 @@ from phantomdb.server.graphql.requests import GraphqlRequest, GraphqlRequests, e
 from phantomdb.server.graphql.websocket import GraphqlSocket
 from phantomdb.server.requests.idempotency import RECEIPT
 from phantomdb.server.routes.bodies import body_of, decode_typed
+from phantomdb.server.routes.declared import Traits
 from phantomdb.server.users.tickets import open_ticket
 
 if TYPE_CHECKING:
@@ -44,6 +45,7 @@ if TYPE_CHECKING:
     from phantomdb.server.service import Service
 
 PATH = "/graphql"
+DECLARED = ("GET", PATH, Traits("any", "reads")), ("POST", PATH, Traits("any", "changes"))
 LIST_MAX = 100  # requests in one batch
 JOINED_BYTES = 1 << 20  # the answers of a larger batch are sent one by one, to save a copy
 KEEP_ALIVE_S = 12.0  # of silence in an event stream; proxies close idle connections after 30 to 60

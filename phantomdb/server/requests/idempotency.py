@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from phantomdb.server.requests.provider import Provider
 
 HEADER, REPLAYED, KEY_CHARACTERS_MAX = "idempotency-key", "Idempotent-Replayed", 255
-ROUTES = ("/sql", "/graphql", "/collections", "/rows", "/import")  # whose requests change data
 RECEIPT: ContextVar[Receipt | None] = ContextVar("receipt", default=None)  # in the task of a request
 _OF_TOKEN = frozenset(("exp", "iat", "jti", "nbf"))  # claims
 Answer = tuple[int, str, bytes]  # status, media type, body
@@ -55,10 +54,7 @@ class Repeated(Exception):
 
 def has_key(scope: Scope) -> bool:
     """Whether the request has a key that counts."""
-    if HEADER not in scope["state"]["headers"] or scope.get("method", "GET") in ("GET", "HEAD", "OPTIONS"):
-        return False
-    path: str = scope["path"].removeprefix(scope.get("root_path", ""))
-    return path.startswith(ROUTES)
+    return HEADER in scope["state"]["headers"] and scope["state"]["traits"].effect == "changes"
 
 
 def _owner(caller: Caller) -> bytes:

@@ -7,6 +7,7 @@ from starlette.responses import Response
 
 from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role
+from phantomdb.server.routes.declared import SAFE
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 from phantomdb.server.users.report import AccessReport, access_report
 
@@ -26,5 +27,5 @@ async def get(call: Call[None]) -> Response:
 
 
 OPERATIONS = (
-    HttpOperation("GET", "/access", get, "All that a role can reach", query=AccessQuery, answer=AccessReport),
+    HttpOperation("GET", "/access", get, "All that a role can reach", SAFE, query=AccessQuery, answer=AccessReport),
 )

@@ -18,6 +18,7 @@ from phantomdb.core.indexes.searchable import searchables
 from phantomdb.core.query.planning.counts import row_count
 from phantomdb.core.values.json_outputs import encode
 from phantomdb.server.routes.databases import TARGET
+from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 if TYPE_CHECKING:
@@ -268,7 +269,19 @@ def _policy(policy: Policy) -> CatalogPolicy:
 
 OPERATIONS = (
     HttpOperation(
-        "GET", "/catalog", get, "Tables, collections and views, with columns, keys and indexes", answer=CatalogAnswer
+        "GET",
+        "/catalog",
+        get,
+        "Tables, collections and views, with columns, keys and indexes",
+        Traits(effect="none", reads_nearest=True),
+        answer=CatalogAnswer,
     ),
-    HttpOperation("GET", "/catalog/version", get_version, "Whether a definition has changed", answer=CatalogVersion),
+    HttpOperation(
+        "GET",
+        "/catalog/version",
+        get_version,
+        "Whether a definition has changed",
+        Traits(effect="none", reads_nearest=True),
+        answer=CatalogVersion,
+    ),
 )

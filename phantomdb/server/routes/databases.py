@@ -113,15 +113,19 @@ class DatabasePaths:
         self._app = app
 
     def __call__(self, scope: Scope, receive: Receive, send: Send) -> Awaitable[None]:
-        target = _MAIN  # set in any case: a request may inherit the context of the one before it
-        if PREFIX in (path := scope.get("path", "")):
-            root = scope.get("root_path", "")
-            root = root if path.startswith(f"{root}/") else ""
-            if match := _PATH.fullmatch(_escaped(path[len(root) :], scope.get("raw_path") or b"", root.count("/"))):
-                target = Target(unquote(match["database"]), match["schema"] and unquote(match["schema"]), True)
-                scope = {**scope, "path": root + unquote(match["route"])}
-        TARGET.set(target)
+        target, scope = without_prefix(scope)
+        TARGET.set(target)  # in any case: a request may inherit the context of the one before it
         return self._app(scope, receive, send)
+
+
+def without_prefix(scope: Scope) -> tuple[Target, Scope]:
+    if PREFIX in (path := scope.get("path", "")):
+        root = scope.get("root_path", "")
+        root = root if path.startswith(f"{root}/") else ""
+        if match := _PATH.fullmatch(_escaped(path[len(root) :], scope.get("raw_path") or b"", root.count("/"))):
+            target = Target(unquote(match["database"]), match["schema"] and unquote(match["schema"]), True)
+            return target, {**scope, "path": root + unquote(match["route"])}
+    return _MAIN, scope
 
 
 def _escaped(path: str, raw_path: bytes, depth: int) -> str:

@@ -29,6 +29,7 @@ from phantomdb.core.values.json import read_fraction
 from phantomdb.server.failures import Invalid, NotFound, RequestError
 from phantomdb.server.routes.bodies import decoder_for, has_decimals
 from phantomdb.server.routes.databases import TARGET
+from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.document_files import MEDIA_TYPES, Document, write_documents
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
@@ -274,6 +275,9 @@ def fetch(documents: Any, count: int) -> list[Any]:
 # -------------------------------------------------------------------- operations
 
 
+_READS, _CHANGES = Traits("any", "reads", reads_nearest=True), Traits("any", "changes", reads_nearest=True)
+
+
 class CollectionPath(msgspec.Struct):
     name: str
 
@@ -330,6 +334,7 @@ def _method(name: str) -> HttpOperation:
         f"/collections/{{name}}/{name}",
         run,
         f"{name}() of PyMongo's collections",
+        _CHANGES,
         path_types=CollectionPath,
         body=_body(name),
         read=decode,
@@ -384,25 +389,29 @@ async def delete_document(call: Call[None]) -> Response:
 
 
 _OPERATIONS = (
-    HttpOperation("GET", "/collections", list_collections, "Collections, including SQL tables", answer=Collections),
+    HttpOperation(
+        "GET", "/collections", list_collections, "Collections, including SQL tables", _READS, answer=Collections
+    ),
     HttpOperation(
         "GET",
         "/collections/{name}",
         search,
         "Documents, page by page",
+        _READS,
         path_types=CollectionPath,
         query=Search,
         answer=Documents,
         answer_types=(JSON, *MEDIA_TYPES),
     ),
     HttpOperation(
-        "GET", "/collections/{name}/{id:path}", get_document, "A document", path_types=DocumentPath, answer=dict
+        "GET", "/collections/{name}/{id:path}", get_document, "A document", _READS, path_types=DocumentPath, answer=dict
     ),
     HttpOperation(
         "PUT",
         "/collections/{name}/{id:path}",
         put_document,
         "Replace or add a document",
+        _CHANGES,
         path_types=DocumentPath,
         body=dict,
         read=decode,
@@ -413,6 +422,7 @@ _OPERATIONS = (
         "/collections/{name}/{id:path}",
         delete_document,
         "Remove a document",
+        _CHANGES,
         path_types=DocumentPath,
         answer=dict,
     ),

@@ -10,6 +10,7 @@ from starlette.responses import Response
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.support import system
 from phantomdb.server.failures import WrongMediaType
+from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 MEDIA_TYPE = "application/octet-stream"
@@ -114,6 +115,7 @@ OPERATIONS = (
         "/import",
         post,
         "Load a file into a table; the body is the file",
+        Traits(effect="changes", takes_file=True),
         query=Upload,
         file_type=MEDIA_TYPE,
         answer=Imported,

@@ -10,6 +10,7 @@ from starlette.responses import Response
 from phantomdb.cluster.faults import REASONS
 from phantomdb.core.errors import DatabaseClosed, DiskFull
 from phantomdb.server.failures import RequestError
+from phantomdb.server.routes.declared import OF_NODE, OF_OWNER
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 
@@ -77,6 +78,6 @@ async def ready(call: Call[None]) -> Response:
 
 
 OPERATIONS = (
-    HttpOperation("GET", "/health", health, "Whether the server is alive", answer=Health),
-    HttpOperation("GET", "/ready", ready, "Whether the server is ready for requests", answer=Health),
+    HttpOperation("GET", "/health", health, "Whether the server is alive", OF_NODE, answer=Health),
+    HttpOperation("GET", "/ready", ready, "Whether the server is ready for requests", OF_OWNER, answer=Health),
 )

@@ -11,6 +11,7 @@ from starlette.responses import Response
 
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import facts, plan
+from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 if TYPE_CHECKING:
@@ -85,6 +86,7 @@ OPERATIONS = (
         "/sql/inspect",
         post,
         "Where a statement begins and ends, and whether it only reads; nothing is run",
+        Traits("any", "none", reads_nearest=True),
         body=Text,
         answer=Inspection,
     ),

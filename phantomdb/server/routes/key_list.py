@@ -10,6 +10,7 @@ from starlette.responses import Response
 
 from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role
+from phantomdb.server.routes.declared import OF_NODE, SAFE
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 
@@ -40,6 +41,6 @@ async def caller(call: Call[None]) -> Response:
 
 
 OPERATIONS = (
-    HttpOperation("GET", "/keys", get, "The names and roles of the keys", answer=Keys),
-    HttpOperation("GET", "/caller", caller, "The name and the role of the request's key", answer=Sender),
+    HttpOperation("GET", "/keys", get, "The names and roles of the keys", SAFE, answer=Keys),
+    HttpOperation("GET", "/caller", caller, "The name and the role of the request's key", OF_NODE, answer=Sender),
 )

@@ -19,6 +19,7 @@ from phantomdb.core.activity.backends import Backends
 from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role
 from phantomdb.protocol._ext.request_counters import BOUNDS_S
+from phantomdb.server.routes.declared import OF_OWNER
 from phantomdb.server.routes.operations import Call, HttpOperation
 
 if TYPE_CHECKING:
@@ -135,5 +136,5 @@ async def get(call: Call[None]) -> Response:
 
 
 OPERATIONS = (
-    HttpOperation("GET", "/metrics", get, "Figures for Prometheus", answer=str, answer_types=("text/plain",)),
+    HttpOperation("GET", "/metrics", get, "Figures for Prometheus", OF_OWNER, answer=str, answer_types=("text/plain",)),
 )

@@ -11,6 +11,7 @@ from starlette.responses import Response
 
 from phantomdb.core.version import __version__
 from phantomdb.server.requests import idempotency
+from phantomdb.server.routes.declared import OF_NODE
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 _REFERENCE = "#/components/schemas/{name}"
@@ -39,7 +40,7 @@ def with_description(operations: Sequence[HttpOperation]) -> list[HttpOperation]
     async def get(_call: Call[None]) -> Response:
         return Response(text, media_type=JSON)
 
-    return [*operations, HttpOperation("GET", "/openapi.json", get, "This description", answer=dict)]
+    return [*operations, HttpOperation("GET", "/openapi.json", get, "This description", OF_NODE, answer=dict)]
 
 
 def description(operations: Iterable[HttpOperation]) -> dict[str, Any]:
@@ -76,7 +77,7 @@ def _operation(operation: HttpOperation, schemas: dict[type, Any]) -> dict[str, 
             "default": {"description": "Refused", "content": {JSON: {"schema": schemas[Error]}}},
         },
     }
-    if operation.method != "GET" and operation.path.startswith(idempotency.ROUTES):
+    if operation.traits.effect == "changes":
         key = {"type": "string", "minLength": 1, "maxLength": idempotency.KEY_CHARACTERS_MAX}
         description["parameters"].append({"name": "Idempotency-Key", "in": "header", "required": False, "schema": key})
     if operation.body is not None:

@@ -1,8 +1,8 @@
 """The server's routes as a table: each operation declares its input and output by types.
 
-HttpOperation("POST", "/sql", handler, summary, body=Statement, answer=Rows)
-    |                                       |
-    |                                       '--> checked by msgspec before the handler is called; Invalid says where
+HttpOperation("POST", "/sql", handler, summary, traits, body=Statement, answer=Rows)
+    |                                               |
+    |                                               '--> checked by msgspec first; Invalid says where
     '--> a route, and a part of /openapi.json (openapi.py)
 """
 
@@ -22,6 +22,7 @@ from phantomdb.server.failures import Invalid, NotFound, RequestError, WrongMedi
 from phantomdb.server.routes.bodies import body_of, decode_typed
 
 if TYPE_CHECKING:
+    from phantomdb.server.routes.declared import Traits
     from phantomdb.server.service import Service
 
 JSON = "application/json"
@@ -49,6 +50,7 @@ class HttpOperation:
     path: str
     handle: Callable[[Call[Any]], Awaitable[Response]]
     summary: str
+    traits: Traits
     path_types: type | None = None
     query: type | None = None
     body: type | None = None

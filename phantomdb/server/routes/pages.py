@@ -27,6 +27,7 @@ from phantomdb.server.admission.quotas import readers_part
 from phantomdb.server.failures import NotFound
 from phantomdb.server.requests.flows import left
 from phantomdb.server.requests.leases import Lease
+from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 if TYPE_CHECKING:
@@ -194,6 +195,7 @@ OPERATIONS = (
         "/pages/{token}/{page}",
         get,
         "The next page of a result: what `next` says",
+        Traits(effect="none", reads_nearest=True),
         path_types=PagePath,
         answer=dict,
         admits_users=True,

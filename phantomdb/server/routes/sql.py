@@ -25,6 +25,7 @@ from phantomdb.core.values.json_outputs import encode, json_converter
 from phantomdb.core.values.outputs import Converter, row_converter
 from phantomdb.server.requests.execution import Execution
 from phantomdb.server.routes.databases import TARGET
+from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
 from phantomdb.server.routes.streams import FILE_FORMATS, Pieces, streamed, wanted, write_rows
@@ -202,6 +203,7 @@ OPERATIONS = (
         "/sql",
         post,
         "Run SQL; each statement is a transaction, unless the text begins one",
+        Traits("any", "changes", reads_nearest=True),
         body=Statement,
         answer=Rows,
         answer_types=(JSON, *FILE_FORMATS),

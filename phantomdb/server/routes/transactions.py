@@ -27,6 +27,7 @@ from phantomdb.server.requests.execution import Execution
 from phantomdb.server.requests.flows import Flow, left
 from phantomdb.server.requests.sessions import open_session
 from phantomdb.server.requests.transactions import receipt_key_of
+from phantomdb.server.routes.declared import SAFE, Traits
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 if TYPE_CHECKING:
@@ -136,16 +137,30 @@ async def _end(call: Call[None], work: Callable[[OpenTransaction], None]) -> Out
 
 OPERATIONS = (
     HttpOperation(
-        "POST", "/transactions", begin, "Begin a transaction for several requests", body=Begin, answer=Begun, status=201
+        "POST",
+        "/transactions",
+        begin,
+        "Begin a transaction for several requests",
+        SAFE,
+        body=Begin,
+        answer=Begun,
+        status=201,
     ),
     HttpOperation(
-        "POST", "/transactions/{token}/commit", commit, "Commit a transaction", path_types=TransactionPath, answer=Ended
+        "POST",
+        "/transactions/{token}/commit",
+        commit,
+        "Commit a transaction",
+        Traits(effect="commits"),
+        path_types=TransactionPath,
+        answer=Ended,
     ),
     HttpOperation(
         "POST",
         "/transactions/{token}/rollback",
         rollback,
         "Roll a transaction back",
+        SAFE,
         path_types=TransactionPath,
         answer=Ended,
     ),

@@ -1,7 +1,7 @@
 """An HTTP request that needs the state of another process is answered there.
 
     the token of a transaction or a page begins with "7."   -->  worker 7
-    /ready, /metrics, /backup, /backups, /cluster           -->  the owner
+    its route needs the owner, as /metrics does             -->  the owner
 
 In a cluster a page's token has its node's number before that. The workers of all nodes have different numbers, so a
 token of another node's worker stays here, for cluster/relay.py.
@@ -29,13 +29,14 @@ from phantomdb.server import failures
 from phantomdb.server.delivery import Delivery
 from phantomdb.server.node.shared import listening
 from phantomdb.server.requests.transactions import HEADER
+from phantomdb.server.routes.databases import without_prefix
 
 if TYPE_CHECKING:
-    from starlette.types import ASGIApp, Message, Receive, Scope, Send
+    from starlette.applications import Starlette
+    from starlette.types import Message, Receive, Scope, Send
 
 OWNER = 0  # beside the numbers of workers
-OF_OWNER = "/ready", "/metrics", "/backup", "/cluster"
-_IN_PATH = re.compile(r"(?:/databases/.+?)?/(?:pages|transactions)/(?:\d{1,9}\.)?(\d{1,15})\.")
+_IN_PATH = re.compile(r"/(?:pages|transactions)/(?:\d{1,9}\.)?(\d{1,15})\.")
 _IN_HEADER = re.compile(rb"(\d{1,15})\.")
 _HEADER = HEADER.encode()
 _OF_SCOPE = "http_version", "method", "scheme", "path", "raw_path", "query_string", "root_path", "client", "server"
@@ -46,7 +47,9 @@ _DISCONNECT = "http.disconnect"
 class Forwarding:
     """The application of the process with this number. `started` is called when it answers."""
 
-    def __init__(self, app: ASGIApp, directory: str, number: int, started: Callable[[], object] = lambda: None) -> None:
+    def __init__(
+        self, app: Starlette, directory: str, number: int, started: Callable[[], object] = lambda: None
+    ) -> None:
         self._app, self._directory, self._number, self._started = app, directory, number, started
 
     def _socket_of(self, number: int) -> str:
@@ -56,15 +59,16 @@ class Forwarding:
         if scope["type"] == "lifespan":
             await self._live(scope, receive, send)
             return
-        delivery = Delivery.NOT_SENT
+        _, routed = without_prefix(scope)
+        traits, delivery = self._app.state.declarations.of(routed), Delivery.NOT_SENT
         if (
             scope["type"] == "http"
-            and (holder := _holder(scope)) not in (None, self._number)
+            and (holder := OWNER if traits.needs_owner else _holder(routed)) not in (None, self._number)
             and (streams := await self._connect(holder)) is not None
         ):
             delivery = await _forward(scope, receive, send, *streams)
-        try:  # a GET that is forwarded reads a page or the owner's state, or is inside a transaction
-            runs_here = delivery.must_run_again(is_idempotent=scope.get("method") in ("GET", "HEAD"))
+        try:  # a statement is only forwarded for its transaction
+            runs_here = delivery.must_run_again(is_idempotent=traits.is_idempotent(in_transaction=True))
         except CommitUnknown as error:
             await failures.answer(error)(scope, receive, send)
         else:
@@ -132,11 +136,8 @@ class _Request:
 
 
 def _holder(scope: Scope) -> int | None:
-    """The process that has to answer, or None if any can."""
-    path = scope["path"]
-    if path.startswith(OF_OWNER):
-        return OWNER
-    if in_path := _IN_PATH.match(path):
+    """The worker that the request's token names, if any."""
+    if in_path := _IN_PATH.match(scope["path"]):
         return int(in_path[1])
     for name, value in scope["headers"]:
         if name == _HEADER and (in_header := _IN_HEADER.match(value)):

@@ -21,6 +21,7 @@ from phantomdb.frontends.sql.routines import transactions
 from phantomdb.server.cluster import relay
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.delivery import Delivery
+from phantomdb.server.parts import DECLARATIONS
 from phantomdb.server.requests.transactions import TransactionBusy, Transactions
 from phantomdb.server.service import Service
 from phantomdb.server.users.tickets import Ticket
@@ -223,6 +224,7 @@ def test_the_log_of_the_root_does_not_prove_that_groups_have_committed_nothing(
     member = cast("Member", SimpleNamespace(is_sharded=is_sharded, has_ended_at=lambda *_: True))
     scope = {"method": "POST", "path": "/import", "headers": headers}
     scope["state"] = {"headers": {name.decode(): value.decode() for name, value in headers}}
+    scope["state"]["traits"] = DECLARATIONS.of(scope)
     assert asyncio.run(relay._is_idempotent(member, relay._Attempt("", 1, 1), scope)) == is_repeated
 
 

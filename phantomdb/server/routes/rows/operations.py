@@ -18,6 +18,7 @@ from phantomdb.core.errors.statements import InsufficientPrivilege, UndefinedTab
 from phantomdb.core.files.names import Name, as_collection, find
 from phantomdb.core.python_functions.context import run_until_committed
 from phantomdb.core.values.json_outputs import encode
+from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.document_files import MEDIA_TYPES
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import page_bytes_max
@@ -161,23 +162,43 @@ def _delete(rows: Rows, delete: Delete) -> Outcome:
     return _conflict(rows, delete) or _done(rows.delete(delete.key))
 
 
+_READS, _CHANGES = Traits("any", "none"), Traits("any", "changes")  # the first are read-only transactions
 OPERATIONS = (
     HttpOperation(
         "POST",
         "/rows/read",
         read,
         "A page of a table, a view or a collection as texts, or all of it as a file",
+        _READS,
         body=Read,
         answer=Grid,
         answer_types=(JSON, *MEDIA_TYPES),
     ),
     HttpOperation(
-        "POST", "/rows/frequent", frequent, "The most frequent cells of a column", body=Frequent, answer=Frequencies
+        "POST",
+        "/rows/frequent",
+        frequent,
+        "The most frequent cells of a column",
+        _READS,
+        body=Frequent,
+        answer=Frequencies,
     ),
-    HttpOperation("POST", "/rows/insert", _edit(_insert), "Add a row or a document", body=Insert, answer=Outcome),
-    HttpOperation("POST", "/rows/update", _edit(_update), "Change a cell, if unchanged", body=Update, answer=Outcome),
     HttpOperation(
-        "POST", "/rows/replace", _edit(_replace), "Replace a document, if unchanged", body=Replace, answer=Outcome
+        "POST", "/rows/insert", _edit(_insert), "Add a row or a document", _CHANGES, body=Insert, answer=Outcome
     ),
-    HttpOperation("POST", "/rows/delete", _edit(_delete), "Delete a row, if unchanged", body=Delete, answer=Outcome),
+    HttpOperation(
+        "POST", "/rows/update", _edit(_update), "Change a cell, if unchanged", _CHANGES, body=Update, answer=Outcome
+    ),
+    HttpOperation(
+        "POST",
+        "/rows/replace",
+        _edit(_replace),
+        "Replace a document, if unchanged",
+        _CHANGES,
+        body=Replace,
+        answer=Outcome,
+    ),
+    HttpOperation(
+        "POST", "/rows/delete", _edit(_delete), "Delete a row, if unchanged", _CHANGES, body=Delete, answer=Outcome
+    ),
 )
