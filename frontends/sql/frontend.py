@@ -123,6 +123,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return self._generally(text, shape, constants, self._execute_rewritten)
 
     def run_part(self, statement: parse.Statement) -> Result:
+        self.session.complete_commit()  # a direct read begins no transaction that would see to that
         if not (statement.is_about_rows and self.session.engine.shortcuts.are_on):
             return self.run(statement)
         earlier = list(self.notices)

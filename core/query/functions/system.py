@@ -22,6 +22,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.support.clock import started
+from phantomdb.core.support.stopping import step_aside
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NAME, TEXT, TIMESTAMPTZ, UUID_TYPE, VOID, Kind, Type, array
 from phantomdb.core.version import __version__
 
@@ -345,6 +346,7 @@ def _seed(value: float) -> str:
 
 def _sleep(seconds: float) -> str:
     end, now = time.monotonic() + max(0.0, seconds), context.current()
+    step_aside()
     while (left := end - time.monotonic()) > 0:
         now.check()
         time.sleep(min(left, 0.05))

@@ -23,7 +23,7 @@ class Answering(Sender):
     _is_stalled: bool  # waiting for the client to read its answers
     _is_draining: bool  # the conversation goes on although the client has closed
     _is_ending: bool  # the last answer is on its way, and input is dropped
-    _end_commit: Callable[[Exception | None], None] | None  # of the commit that the request waits for
+    _end_commit: Callable[[], object] | None  # set while the request waits for its commit
     _held: bytes  # the answer to that commit
     _committing: bytes  # its request
     def __init__(self, server: ServerState, connection: socket.socket, would_block: type[BaseException]) -> None: ...

@@ -2,10 +2,10 @@
 
     loop.py    sockets and frames: one thread reads for all connections
     server_state.py  what the connections share
-    workers.py the threads that run calls
-    dispatcher.py  where a request runs, whatever its protocol: inline in that thread, or in one of those
+    dispatcher.py  where a request runs, whatever its protocol: inline in that thread, or as a job (../requests/)
     changes.py, brief_waits.py, across_nodes.py   what an inline request may wait for: its commit, a row, other nodes
     fast_calls.py  the calls that can run inline; statements.py has a connection's texts for them
+    call_jobs.py   the calls that run in turn
     frontend_calls.py  the call that reaches any installed frontend
     gate.py    the server's key, for encrypted connections
     peer.py    one connection: its session, its transaction, its requests

@@ -4,10 +4,10 @@
                    ^                           +--> its commit, until a disk or a majority has it      changes.py
                    +-- a locked row  <---------+                                                       brief_waits.py
                    +-- a timestamp grant  <----+                                                       across_nodes.py
-                                               '--> a thread of the pool
+                                               '--> a job (requests/)
 
 A thread and its admission cost about twice as much as a short statement, so none of these three waits takes one. The
-connection is busy meanwhile. An inline run that gives up has had no effect, and the same request runs in the thread.
+connection is busy meanwhile. An inline run that gives up has had no effect, and the same request runs as a job.
 """
 
 from __future__ import annotations
@@ -26,10 +26,12 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.locks.holder import Obstacle
     from phantomdb.core.storage.term import Term
+    from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
 T = TypeVar("T")
 EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0  # shorter limits leave no time for a wait without a thread
+WRITES_MAX = 1000  # of a transaction that the loop ends
 
 
 class Line(Protocol):
@@ -47,6 +49,9 @@ class Line(Protocol):
 
     def note_outcome(self, error: Exception | None) -> None:
         """Answers the request whose commit has ended. Any thread may call this."""
+
+    def answer_commit(self, error: Exception | None) -> None:
+        """Does what note_outcome() does, in the loop's thread."""
 
     def commit_again(self) -> None:
         """Hands the request whose commit has been refused to the pool."""
@@ -71,8 +76,8 @@ class _DeferredCommit:
 class Dispatcher:
     """Methods are for the loop's thread. The connection keeps `session` and `term` up to date."""
 
-    def __init__(self, server: ServerState, line: Line) -> None:
-        self._server, self._line = server, line
+    def __init__(self, server: ServerState, line: Line, client: Client) -> None:
+        self._server, self._line, self._client = server, line, client
         self._store, self._across = server.database.store, server.across_nodes
         self._replica = self._store.replica
         self._member = None if server.host is None else server.host.member
@@ -80,6 +85,7 @@ class Dispatcher:
         self.term: Term | None = None  # in which that session runs
         self.waiting: bytes | None = None  # the request that waits for a row or a grant
         self._has_grant = False  # the running request has one that was asked for after it came
+        self._committing: tuple[TransactionCore, Callable[[bool], object]] | None = None  # by commit_open()
 
     # ---------------------------------------------------------------- inline
 
@@ -200,32 +206,79 @@ class Dispatcher:
         transaction.rollback()
         return False
 
-    def commit_open(self, core: TransactionCore) -> bool:
-        """Does what commit() does for the session's transaction, which stays open until the line has ended it. Returns
-        False if it has done nothing."""
-        if self.waiting is not None and not self._has_grant:  # the loop has handed over the commits of this round
-            return False
-        if (position := log_commit(core)) is not None:
-            self._server.changes.begun.append((position, self._line.note_outcome))
-            return True
-        if self._across is None or (commit := self._across.prepare_local(core)) is None:
-            return False
-        self._across.commit_local(commit, self._note_routed, needs_grant=not self._has_grant)
-        return True
-
     def _end_soon(self, transaction: KeyTransaction, error: Exception | None) -> None:
         def end() -> None:
             end_commit(transaction.core, error is None)
             transaction.rollback()
-            self._line.note_outcome(error)
+            self._line.answer_commit(error)
 
         self._server.soon(end)
 
     def _note_routed(self, error: Exception | None) -> None:
         if error is None or isinstance(error, CommitUnknown):
-            self._line.note_outcome(error)
+            (self._line.note_outcome if self._committing is None else self._note_open)(error)
         else:  # nothing is committed
+            self._committing = None
             self._server.soon(self._line.commit_again)
+
+    # ---------------------------------------------------------------- the session's own transaction
+
+    def begin(self, start: Callable[[], T]) -> T:
+        """Returns start(), which begins it. Raises Overloaded if there are too many."""
+        self._client.set_in_transaction(True)
+        try:
+            return start()
+        except BaseException:
+            if self.session is not None and self.session.transaction_state.is_owned:
+                self.session.rollback()
+            self._client.set_in_transaction(False)
+            raise
+
+    def ending(self) -> KeyTransaction | None:
+        """The open transaction, if it may end inline. Locks at another node must be free when its end is answered."""
+        if (session := self.session) is None or (rows := session.transaction_state.rows) is None:
+            return None
+        transaction = rows.transaction
+        is_brief = transaction.core.write_count <= WRITES_MAX and transaction.holder.ends_without_request
+        return transaction if is_brief and session.ends_at_once else None
+
+    def end(self, is_committed: bool) -> None:
+        """Undoes what is not committed, and releases the locks."""
+        assert self.session is not None
+        self.session.rollback(counts_as="commit" if is_committed else "rollback")
+        self._client.set_in_transaction(False)
+
+    def commit_open(self, core: TransactionCore, end: Callable[[bool], object]) -> bool:
+        """Does what commit() does for the transaction of ending(). It keeps its locks until there is an outcome, and
+        `end` is called in place of end() then. Returns False if it has done nothing."""
+        if self.waiting is not None and not self._has_grant:  # the loop has handed over the commits of this round
+            return False
+        if (position := log_commit(core)) is not None:
+            self._committing = core, end
+            self._server.changes.begun.append((position, self._note_open))
+            return True
+        if self._across is None or (commit := self._across.prepare_local(core)) is None:
+            return False
+        self._committing = core, end
+        self._across.commit_local(commit, self._note_routed, needs_grant=not self._has_grant)
+        return True
+
+    def _note_open(self, error: Exception | None) -> None:
+        self._server.soon(partial(self.end_open, error))
+
+    def end_open(self, error: Exception | None) -> None:
+        """Ends the transaction of commit_open(), if there is one, and has the line answer."""
+        if (committing := self._committing) is None:
+            return
+        self._committing = None
+        try:
+            end_commit(committing[0], error is None)
+            committing[1](error is None)
+        except Exception:  # a fault of ours; the client must not wait for ever
+            self._line.hang_up()
+            self._line.answer_commit(CommitUnknown())
+            raise
+        self._line.answer_commit(error)
 
 
 def _has_short_timeout(session: Session) -> bool:

@@ -1,4 +1,4 @@
-"""The calls of the node protocol that can run inline (dispatcher.py).
+"""Decodes the calls of the node protocol that can run inline, for dispatcher.py, and encodes their answers.
 
     a statement that has run before    by its text, shape or number (statements.py): docs/internals/queries.md
     other calls                        find_one and update_one by _id, a key; the beginning and end of transactions
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 _CONTROL = frozenset(("BEGIN", "COMMIT", "ROLLBACK"))
 _NO_PARAMETERS: list[object] = []
-Ending = Callable[[bool], Wire]  # ends a transaction that has been committed or not, and gives the answer for the first
+_Ending = Callable[[bool], Wire]  # ends a transaction that is committed or not, and gives the answer for the first
 _Outcome = Wire | bool | None  # True: the answer follows when the call's commit has an outcome
 
 
@@ -45,7 +45,7 @@ class FastPeer(Protocol):
     dispatcher: Dispatcher
 
     def commit(self, call: Message, transaction: KeyTransaction | TransactionCore, answer: Wire) -> bool: ...
-    def commit_open(self, call: Message, core: TransactionCore, end: Ending) -> bool: ...
+    def commit_open(self, call: Message, core: TransactionCore, end: _Ending) -> bool: ...
 
 
 class FastCalls:
@@ -193,51 +193,36 @@ class FastCalls:
 
     def _control(self, call: Message, text: str) -> _Outcome:
         """BEGIN, COMMIT and ROLLBACK."""
-        session, word = self._calls.session, text.upper()
-        state = session.transaction_state
-        if (
-            self._calls.inner is not None
-            or state.is_failed
-            or state.after_commit
-            or (state.rows is None) != (word == "BEGIN")
-            or (word == "COMMIT" and session.commit_leaves_state)  # the answer would have to tell
-        ):
+        state, word, sql = self._calls.session.transaction_state, text.upper(), self._calls.sql
+        if self._calls.inner is not None or state.after_commit or (state.rows is None) != (word == "BEGIN"):
             return None
-        if state.rows is not None and not _may_end_inline(transaction := state.rows.transaction):
-            return self._commit_writes(call, transaction, partial(self._end_block, call)) if word == "COMMIT" else None
-        self._calls.client.set_in_transaction(True)  # if it raises, the general path refuses BEGIN
-        try:
-            self._calls.sql.execute_stored(text)
-        except BaseException:
-            if word == "BEGIN" and session.in_transaction:
-                session.rollback()
-            raise
         if word == "BEGIN":  # it changes nothing else
+            self._dispatcher.begin(partial(sql.execute_stored, text))
             self._is_inside, self._state = True, self._calls.state
+        elif (transaction := self._dispatcher.ending()) is None:
+            return None
+        elif word == "COMMIT" and transaction.core.write_count:
+            return self._commit_writes(call, transaction, partial(self._end_block, call))
         else:
+            sql.execute_stored(text)
             self.after_call()
-        return self._controlled(call, word, list(map(str, self._calls.sql.notices)))
+        return self._controlled(call, word, list(map(str, sql.notices)))
 
     def _controlled(self, call: Message, tag: str, notices: list[str]) -> Wire:
         number = self._statements.number_of(call[2]) if call[1] == "sql" else None
         return "rows", None, None, None, tag, -1, None, notices, self._state, number
 
-    def _commit_writes(self, call: Message, transaction: KeyTransaction, end: Ending) -> _Outcome:
+    def _commit_writes(self, call: Message, transaction: KeyTransaction, end: _Ending) -> _Outcome:
         """Begins the commit of the open transaction, which keeps its locks until the disk has it."""
-        session, core, receipts = self._session, transaction.core, self._calls.receipts
-        if (
-            not (core.write_count and session.ends_at_once and transaction.holder.ends_without_request)
-            or self._store.is_sharded
-            or self._store.term.is_remote
-            or (receipts is not None and receipts.has(call[0]))
-        ):
+        receipts = self._calls.receipts
+        if self._store.is_sharded or self._store.term.is_remote or (receipts is not None and receipts.has(call[0])):
             return None
         if receipts is not None:  # without an answer, as from a thread: a client asks for the outcome of a commit
             receipts.add(call[0], transaction, cast("Wire", None))
-        return self._peer.commit_open(call, core, end) or None
+        return self._peer.commit_open(call, transaction.core, end) or None
 
     def _end_block(self, call: Message, is_committed: bool) -> Wire:
-        self._session.rollback(counts_as="commit" if is_committed else "rollback")
+        self._dispatcher.end(is_committed)
         self.after_call()
         return self._controlled(call, "COMMIT", [])
 
@@ -265,8 +250,7 @@ class FastCalls:
             return None
         if self._store.term.is_remote:  # its snapshot lasts, and so needs a timestamp grant
             return None
-        self._calls.client.set_in_transaction(True)  # as in _control()
-        answer, inner = self._calls.call_begin(isolation), self._calls.inner
+        answer, inner = self._dispatcher.begin(partial(self._calls.call_begin, isolation)), self._calls.inner
         self._is_inside, self._answers.is_ready = True, inner is not None and inner.scope == self._scope
         self._session = self._dispatcher.session = inner or self._session
         return Done.status, answer.value
@@ -275,7 +259,9 @@ class FastCalls:
         """Commits only a transaction that has no code to run afterwards."""
         if (transaction := self._calls.transaction) is None or self._session.transaction_state.after_commit:
             return None
-        if _may_end_inline(transaction):
+        if self._dispatcher.ending() is None:
+            return None
+        if not transaction.core.write_count:
             return self._ended(self._calls.call_commit())
         return self._commit_writes([number, "commit"], transaction, partial(self._end_transaction, transaction))
 
@@ -285,7 +271,8 @@ class FastCalls:
         return self._ended(Done(transaction.commit_timestamp))
 
     def _rollback(self, _number: object) -> Wire | None:
-        return self._ended(self._calls.call_rollback()) if _may_end_inline(self._calls.transaction) else None
+        may_end = self._calls.transaction is not None and self._dispatcher.ending() is not None
+        return self._ended(self._calls.call_rollback()) if may_end else None
 
     def _mark(self, _number: object) -> Wire | None:
         return None if self._calls.inner is None else self._calls.call_mark().wire()
@@ -315,8 +302,3 @@ def _update_by_id(collection: Collection, session: Session, filter_: dict[str, o
     if (counts := fast.change_by_id(session, filter_, change.apply_plain)) is None:
         return None
     return UpdateResult({"n": counts[0], "nModified": counts[1], "ok": 1.0, "updatedExisting": counts[0] > 0}, True)
-
-
-def _may_end_inline(transaction: KeyTransaction | None) -> bool:
-    """Whether it has changed nothing, and has no lock at another node: those must be free when its end is answered."""
-    return transaction is not None and not transaction.core.write_count and transaction.holder.ends_without_request

@@ -70,7 +70,7 @@ class HostedPeer(WirePeer):
         super().__init__(server, connection, origin, plugin)
         self._hosted = plugin
         self._moving: MovingConversation | None = None  # the conversation, if it can do more in a cluster
-        self._dispatcher = Dispatcher(server, self)
+        self._dispatcher = Dispatcher(server, self, self.client)
 
     def _begin(self) -> Conversation:
         from phantomdb.core.activity.messages import Tls
@@ -104,7 +104,8 @@ class HostedPeer(WirePeer):
 
     def leave(self) -> None:
         if self._end_commit is not None:  # the commit goes on without its session
-            self._answer_commit(CommitUnknown())
+            self._dispatcher.end_open(CommitUnknown())
+            self.answer_commit(CommitUnknown())
         self._dispatcher.take_thread()
         super().leave()
 
@@ -122,23 +123,19 @@ class HostedPeer(WirePeer):
         """Has the loop move the waiting request to a thread. Any thread may call this."""
         self._server.soon(self._dispatcher.take_thread)
 
-    def await_commit(self, end: Callable[[Exception | None], None]) -> None:
-        """Called inside answer_at_once(): under the mutex, or while the connection is busy already. `end` gets the
-        outcome, unless the request runs again."""
-        self._end_commit, self._is_busy = end, True
+    def await_commit(self, done: Callable[[], object]) -> None:
+        """Called inside answer_at_once(): under the mutex, or while the connection is busy already. `done` is called
+        before the answer is sent, unless the request runs again."""
+        self._end_commit, self._is_busy = done, True
 
-    def _answer_commit(self, error: Exception | None) -> None:
-        end, self._end_commit, answer, self._held = self._end_commit, None, self._held, b""
-        if end is None:
+    def answer_commit(self, error: Exception | None) -> None:
+        done, self._end_commit, answer, self._held = self._end_commit, None, self._held, b""
+        if done is None:
             return
         if error is not None:
             answer = self._without_commit(answer, error)
-        try:
-            end(error)
-        except Exception:  # a fault of ours; the client must not wait for ever
-            self.hang_up()
-            self._end_request(b"")
-            raise
+            self.client.note("commit", error.code if isinstance(error, PhantomError) else CommitUnknown.code, 0.0)
+        done()
         self._end_request(answer)
 
     def _without_commit(self, answer: bytes, error: Exception) -> bytes:
@@ -169,7 +166,7 @@ class HostedPeer(WirePeer):
         self._start_work()
 
     def note_outcome(self, error: Exception | None) -> None:
-        self._server.soon(partial(self._answer_commit, error))
+        self._server.soon(partial(self.answer_commit, error))
 
     def commit_again(self) -> None:
         if self._end_commit is not None:  # else the client has left

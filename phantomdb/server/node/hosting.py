@@ -8,10 +8,9 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from phantomdb.core._ext.storage.transactions.open_commits import end_commit
 from phantomdb.core.activity.messages import Tls
 from phantomdb.core.activity.reports import of_all_nodes
-from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict
+from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import StatementCancelled, TooManyConnections, UndefinedDatabase
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.core.roles import Role
@@ -26,7 +25,6 @@ from phantomdb.server.cluster.request_term import Effects, needs
 from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.objects import Database, RoleDefinition
     from phantomdb.core.frontends.interfaces import RequestKind, Scram
     from phantomdb.core.query.sessions.session import Session
@@ -37,7 +35,6 @@ if TYPE_CHECKING:
     from phantomdb.server.node.server_state import ServerState
 
 T = TypeVar("T")
-AT_ONCE_WRITES_MAX = 1000  # of a transaction that the loop ends
 _KINDS = {kind.value: kind for kind in Kind}
 log = logging.getLogger("phantomdb.server")
 
@@ -48,7 +45,7 @@ class Line(Protocol):
     def send_when_read(self, data: bytes, running: Cancellation | None) -> None: ...
     def wake(self) -> None: ...
     def stop_waiting(self) -> None: ...
-    def await_commit(self, end: Callable[[Exception | None], None]) -> None: ...
+    def await_commit(self, done: Callable[[], object]) -> None: ...
 
 
 class NodeHost:
@@ -268,38 +265,21 @@ class NodeHost:
         return after_waiting or not self._is_replica or self._dispatcher.is_current()
 
     def begin(self, start: Callable[[], object] | None = None) -> None:
-        self._client.set_in_transaction(True)
-        try:
-            (start or self.session.begin)()
-        except BaseException:
-            self.after_call()
-            raise
+        self._dispatcher.begin(start or self.session.begin)
 
     def rollback(self) -> bool:
-        if may_end := self._ending_core() is not None:
-            self._end_transaction(is_committed=False)
+        if may_end := self._dispatcher.ending() is not None:
+            self._dispatcher.end(False)
         return may_end
 
-    def _ending_core(self) -> TransactionCore | None:
-        """Returns the core of the open transaction, if the loop's thread may end that transaction."""
-        if (session := self._session) is None or (rows := session.transaction_state.rows) is None:
-            return None
-        core, holder = rows.transaction.core, rows.transaction.holder
-        is_brief = session.ends_at_once and core.write_count <= AT_ONCE_WRITES_MAX and holder.ends_without_request
-        return core if is_brief else None
-
-    def _end_transaction(self, *, is_committed: bool) -> None:
-        """Undoes what is not committed, and releases the locks."""
-        self.session.rollback(counts_as="commit" if is_committed else "rollback")
-        self._client.set_in_transaction(False)
-
     def commit(self, done: Callable[[], object]) -> bool:
-        if (core := self._ending_core()) is None:
+        dispatcher = self._dispatcher
+        if (transaction := dispatcher.ending()) is None:
             return False
-        if not core.write_count:
-            self._end_transaction(is_committed=True)
-        elif self._dispatcher.commit_open(core):
-            self._line.await_commit(partial(self._end_commit, core, done))
+        if not transaction.core.write_count:
+            dispatcher.end(True)
+        elif dispatcher.commit_open(transaction.core, dispatcher.end):
+            self._line.await_commit(done)
         else:
             return False
         return True
@@ -309,16 +289,8 @@ class NodeHost:
         if transaction is not None:
             if not self._dispatcher.commit(transaction):
                 return None
-            self._line.await_commit(partial(self._end_commit, None, done))
+            self._line.await_commit(done)
         return result
-
-    def _end_commit(self, core: TransactionCore | None, done: Callable[[], object], error: Exception | None) -> None:
-        if core is not None:
-            end_commit(core, error is None)
-            self._end_transaction(is_committed=error is None)
-        if error is not None:
-            self._client.note("commit", error.code if isinstance(error, PhantomError) else CommitUnknown.code, 0.0)
-        done()
 
     # ---------------------------------------------------------------- the connection
 

@@ -8,10 +8,8 @@ from __future__ import annotations
 import threading
 from collections import deque
 from collections.abc import Callable
-from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.transactions.open_commits import end_commit
 from phantomdb.core.errors import CommitUnknown, CorruptionError, InvalidArgument, LimitExceeded
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.protocol import frames
@@ -35,7 +33,6 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.protocol import curve
     from phantomdb.server.admission.client import Origin
-    from phantomdb.server.node.fast_calls import Ending
     from phantomdb.server.node.server_state import ServerState
 
 SEAL_BYTES = 64  # that encryption adds to a message, at most
@@ -68,11 +65,10 @@ class Peer(Sender):
             (*AT_ONCE_ERRORS, NotSendable),
             _failure,
         )
-        self.dispatcher = Dispatcher(server, self)
+        self.dispatcher = Dispatcher(server, self, self.client)
         self.fast.is_current = None if server.database.store.replica is None else self.dispatcher.is_current
         self._committing: Message = []  # the call whose commit has begun inline, and its answer
         self._held: Wire = ()
-        self._open: tuple[TransactionCore, Ending] | None = None  # instead of the answer, if that is the session's
         self._handshake: curve.Server | None = None  # of an encrypted connection
         self._channel: curve.Channel | None = None
         self._sealing = threading.Lock()  # messages must be sent in the order they were sealed
@@ -336,32 +332,19 @@ class Peer(Sender):
         self.fast.is_ready, self.fast.is_busy = False, True
         return True
 
-    def commit_open(self, call: Message, core: TransactionCore, end: Ending) -> bool:
-        """Does what commit() does for the session's transaction. False: nothing has happened."""
-        if not self.dispatcher.commit_open(core):
+    def commit_open(self, call: Message, core: TransactionCore, end: Callable[[bool], Wire]) -> bool:
+        """Does what commit() does for the session's transaction, which `end` ends. False: nothing has happened."""
+
+        def answer_after(is_committed: bool) -> None:
+            self._held = end(is_committed)
+
+        if not self.dispatcher.commit_open(core, answer_after):
             return False
-        self._committing, self._open = call, (core, end)
+        self._committing = call
         self.fast.is_ready, self.fast.is_busy = False, True
         return True
 
-    def note_outcome(self, error: Exception | None) -> None:
-        if self._open is None:
-            self._answer_commit(error)
-        else:
-            self._server.soon(partial(self._end_open, *self._open, error))
-
-    def _end_open(self, core: TransactionCore, end: Ending, error: Exception | None) -> None:
-        self._open = None
-        try:
-            end_commit(core, error is None)
-            self._held = end(error is None)
-        except Exception:  # a fault of ours; the client must not wait for ever
-            self.hang_up()
-            self._finish(b"")
-            raise
-        self._answer_commit(error)
-
-    def _answer_commit(self, error: Exception | None) -> None:
+    def answer_commit(self, error: Exception | None) -> None:
         try:
             if error is None:
                 if not self.fast.finish(self._committing[0], self._held):
@@ -374,8 +357,9 @@ class Peer(Sender):
         except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
             self.hang_up()
 
+    note_outcome = answer_commit
+
     def commit_again(self) -> None:
-        self._open = None
         with self._mutex:
             self._begin(self._committing)
         self._server.submit(self._work, self._committing)

@@ -61,10 +61,13 @@ def code_of(request: Callable[..., object], *arguments: Any) -> str:
 class Server:
     """`keys` are by the name of their role."""
 
-    def __init__(self, stack: ExitStack, folder: Path, options: ServerOptions, has_keys: bool) -> None:
+    def __init__(self, stack: ExitStack, folder: Path, options: ServerOptions, has_keys: bool, disk=None) -> None:
         self.folder, self._stack = folder, stack
         self.keys = {str(role): keys.add(folder, str(role), role) if has_keys else "" for role in Role}
-        self.db = stack.enter_context(phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none"))
+        durability = "none" if disk is None else "commit"
+        self.db = stack.enter_context(
+            phantomdb.open("/db", file_system=disk or MemoryFileSystem(), durability=durability)
+        )
         self.db.sql(SETUP)
         self.admission = Admission.of_folder(folder, options)
         stack.callback(self.admission.close)
@@ -112,9 +115,9 @@ class Server:
 
 
 @contextmanager
-def all_protocols(folder: Path, has_keys: bool = True, **options: Any) -> Iterator[Server]:
+def all_protocols(folder: Path, has_keys: bool = True, disk=None, **options: Any) -> Iterator[Server]:
     with ExitStack() as stack:
-        yield Server(stack, folder, ServerOptions(**options), has_keys)
+        yield Server(stack, folder, ServerOptions(**options), has_keys, disk)
 
 
 class Client:
