@@ -33,6 +33,9 @@ from phantomdb.server.parts import application
 from phantomdb.server.warming import start_duckdb, warm_up
 from phantomdb.server.wires import scheme_of, wire_frontend
 
+# uvloop accepts one connection for each listener in a round, and a round of a busy server takes milliseconds.
+ACCEPTS = 16
+
 
 def serve(
     directory: Path,
@@ -203,7 +206,7 @@ def serve(
                         started(_with_secret(url, admission.keys.local_secret))
                     started = None
                 try:
-                    server.run([] if supervisor else [life.enter_context(listener.dup())])
+                    server.run([life.enter_context(listener.dup()) for _ in range(0 if supervisor else ACCEPTS)])
                 except KeyboardInterrupt:
                     return
 
