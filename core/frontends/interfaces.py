@@ -124,7 +124,7 @@ class Conversation(Protocol):
         """How much it has of a message that is not complete."""
 
     def receive(self, data: bytes) -> bytes:
-        """As in Connection. It runs in a thread of its own, so it may block."""
+        """As in Connection. It runs in a thread, and may block: the server goes on after 4 ms."""
 
     def answer_at_once(self, data: bytes) -> bytes | None:
         """Called before receive() in the thread that serves all clients, so it must neither block nor take long, and

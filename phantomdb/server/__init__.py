@@ -9,7 +9,7 @@
                                                   service.py: run(caller, work)        the only way to the data
                                                           |
                                                           v
-                                                  a thread that has a turn, with a core session of its own
+                                                  a job that has a turn, and a session (requests/)
 
 node/ serves the other protocols; all pass one admission/, which has the keys, limits and counters.
 docs/reference/http.md has the routes; /openapi.json describes them for programs.

@@ -25,7 +25,7 @@ class Peer(Protocol):
 
 def job_for(server: ServerState, peer: Peer, call: Message) -> Job | None:
     """None: the call needs a thread of its own. So does one of a transaction, which others may be waiting for."""
-    if call[1] in _OF_LANGUAGES and peer.calls.has_session and not peer.calls.in_transaction:
+    if call[1] in _OF_LANGUAGES and peer.calls.has_session and not peer.calls.in_transaction and server.is_in_loop:
         return job if (job := _CallJob(server, peer, call)).is_in_turn else None
     return None
 

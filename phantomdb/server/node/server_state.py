@@ -91,9 +91,14 @@ class ServerState:
             self._is_woken = True
             self._wake()
 
+    @property
+    def is_in_loop(self) -> bool:
+        """Whether the loop runs, and in the calling thread. Only then can it take a job."""
+        return threading.get_ident() == self._loop_thread
+
     def run_in_turn(self, work: Callable[[], object], term: Term | None, kind: Hashable) -> None:
         """submit() for a request that sends its own answer, and so waits for its own commit."""
-        if threading.get_ident() == self._loop_thread:
+        if self.is_in_loop:
             self.serial.submit(Blocking(self.database.store, self.host, term, kind, work))
         else:
             self.submit(work)

@@ -92,9 +92,10 @@ class SerialExecutor:
         now = monotonic()
         deadline, self._share = now + self._share * (now - self._due_since), 1
         try:
-            self._run_slice()
-            while self.queue and monotonic() + SLICE_S < deadline:
+            while self.queue:
                 self._run_slice()
+                if monotonic() + SLICE_S >= deadline:
+                    break
         finally:
             self._due_since = monotonic() if self.queue else None
             if self.queue:
