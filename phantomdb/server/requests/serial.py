@@ -7,7 +7,8 @@ conflict nor fight for the GIL, and one sync serves them all (core/query/session
 
 A program's function may sleep or compute for ever, and no thread can be preempted. So jobs do not run in the loop's own
 thread, and the loop waits only so long. A job that outlasts that, or that begins to wait, *steps aside*: it keeps its
-thread, and the next slice takes another.
+thread, and the next slice takes another. For a job that is alone the loop waits only if another comes, which spares a
+single client a wake-up.
 """
 
 from __future__ import annotations
@@ -66,6 +67,7 @@ class SerialExecutor:
         self.queue: deque[Job] = deque()
         self._due_since: float | None = None  # when the loop was asked to run slices
         self._share = 1
+        self._lone: Slice | None = None  # for which the loop has not waited
 
     def refuses(self, most: int, is_reader: bool) -> bool:
         """Whether `most` jobs wait. Those of readers do not count against a writer."""
@@ -76,7 +78,7 @@ class SerialExecutor:
 
     def submit(self, job: Job) -> None:
         """A job in turn runs after this round of the loop, together with the others that the round has read."""
-        if not job.is_in_turn:
+        if not job.is_in_turn or (not job.is_pipelined and self.slow.passes(job.kind)):
             self.threads.submit(_run_aside, job)
             self._on_late([job])
             return
@@ -102,10 +104,17 @@ class SerialExecutor:
                 self._call_soon(self._run_slices)
 
     def _run_slice(self) -> None:
-        current = Slice(self, self.queue.popleft())
+        if (lone := self._lone) is not None:
+            self._lone = None
+            lone.join()
+        first = self.queue.popleft()
+        current = Slice(self, first, is_lone=not self.queue and self.threads.is_idle)
         self.threads.submit(current.run)
-        if not current.is_over.acquire(timeout=STALL_S):
-            current.step_aside(has_stalled=True)
+        if current.is_lone:
+            self._lone = current
+            self._on_late([first])
+            return
+        current.join()
         _deliver(current.ready)
         if current.late:
             self._on_late(current.late)
@@ -117,25 +126,31 @@ class SerialExecutor:
 
 
 class Slice:
-    """The jobs that one thread runs while the loop waits. Once it `is_over`, `ready` has the jobs whose outcome may be
-    shown, and `late` those that a thread delivers later."""
+    """The jobs that one thread runs while the loop waits, or a lone one. After join(), `ready` has the jobs whose
+    outcome may be shown, and `late` those that a thread delivers."""
 
-    def __init__(self, executor: SerialExecutor, first: Job) -> None:
-        self._executor = executor
+    def __init__(self, executor: SerialExecutor, first: Job, *, is_lone: bool) -> None:
+        self._executor, self.is_lone, self._began_s = executor, is_lone, monotonic()
         self._mutex = threading.Lock()  # guards the fields below, and the queue while the loop waits
         self._running: Job | None = first  # None: it is over
         self.ready: list[Job] = []
         self.late: list[Job] = []
-        self.is_over = threading.Lock()
-        self.is_over.acquire()
+        self._is_over = threading.Lock()
+        self._is_over.acquire()
         self._first = first
+
+    def join(self) -> None:
+        """Returns when the slice is over, and ends it after STALL_S."""
+        if not self._is_over.acquire(timeout=max(0.0, self._began_s + STALL_S - monotonic())):
+            self.step_aside(has_stalled=True)
 
     def run(self) -> None:
         queue, slow, job = self._executor.queue, self._executor.slow, self._first
         deadline, thread.step_aside = monotonic() + SLICE_S, self.step_aside
+        del self._first
         while True:
             job.slice = self
-            if slow.backoffs:
+            if slow.backoffs and job.is_pipelined:
                 self.note_kind(job.kind)
             job.perform()
             del job.slice  # or only the garbage collector could free both
@@ -145,10 +160,10 @@ class Slice:
                     break
                 if slow.backoffs:
                     slow.backoffs.pop(job.kind, None)
-                (self.late if job.needs_settling else self.ready).append(job)
-                if not queue or monotonic() > deadline:
+                (self.late if job.needs_settling or self.is_lone else self.ready).append(job)
+                if self.is_lone or not queue or monotonic() > deadline:
                     self._running, unsettled = None, self.late
-                    self.is_over.release()
+                    self._is_over.release()
                     break
                 job = self._running = queue.popleft()
         thread.step_aside = None
@@ -165,12 +180,12 @@ class Slice:
             job, self._running = self._running, None
             if job is None:
                 return
-            if has_stalled:
+            if has_stalled or not job.is_pipelined:  # each commit of such a job would end a slice
                 self._executor.slow.note_stall(job.kind)
             if self.late:  # the job may be waiting for these very commits
                 self._executor.threads.submit(_finish, self.late)
             self.late = [*self.late, job]
-            self.is_over.release()
+            self._is_over.release()
 
 
 def _run_aside(job: Job) -> None:

@@ -311,7 +311,7 @@ def test_the_queue_gets_its_share_of_a_long_round(monkeypatch, round_slices, has
     monkeypatch.setattr(serial.SerialExecutor, "_run_slice", run_slice)
     executor = serial.SerialExecutor(due.append, None)
     for _ in range(100):
-        executor.submit(SimpleNamespace(is_reader=False, is_in_turn=True))
+        executor.submit(SimpleNamespace(is_reader=False, is_in_turn=True, is_pipelined=True))
     assert executor.refuses(100 if has_refused else 101, is_reader=False) == has_refused
     clock[0] += 10 * round_slices + 1
     due.pop()()
