@@ -31,6 +31,7 @@ def shares(engine: QueryEngine) -> Iterator[Holder]:
     yield Holder("memtables", stats["memtable_bytes"], options.memtable_bytes)
     yield Holder("block cache", stats["cache_bytes"], stats["cache_budget_bytes"])
     yield Holder("plans", engine.plan_bytes, options.plan_bytes)
+    yield Holder("samples", engine.statistics.samples.used_bytes, options.sample_bytes)
     yield Holder("vector executor", vector_bytes, options.query_memory_bytes, vector_file_bytes)
     yield Holder("rows", sum([claim.memory_bytes for claim in claims]), options.row_bytes, file_bytes)
 

@@ -22,6 +22,7 @@ Compression = Literal["lz4", "none"]
 StoredValue = int | float | str
 
 _KIB, _MIB, _TIB = 1 << 10, 1 << 20, 1 << 40
+_THREAD_BYTES = 32 * _MIB  # of query_memory_bytes, for each thread of DuckDB
 _AS_STORED, _BY_MEMORY = "as stored", "a share of `memory_bytes`"
 
 
@@ -261,6 +262,16 @@ class Options(Declared):
     def plan_bytes(self) -> int:
         """What cached plans may take."""
         return self.query_memory_bytes // 4
+
+    @property
+    def sample_bytes(self) -> int:
+        """What the planner's samples may take."""
+        return self.query_memory_bytes // 16
+
+    @property
+    def vector_threads(self) -> int:
+        """As many as there are processors, and as DuckDB's memory carries: each thread has buffers of its own."""
+        return min(machine.processor_count(), max(2, self.query_memory_bytes // _THREAD_BYTES))
 
     @property
     def unspilled_bytes(self) -> int:

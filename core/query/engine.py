@@ -22,7 +22,6 @@ from phantomdb.core.errors.statements import UndefinedTable, WrongObjectType
 from phantomdb.core.memory import account
 from phantomdb.core.storage.file_names import COLUMN_COPIES
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_TYPES
-from phantomdb.core.support import machine
 from phantomdb.core.support.budgets import current_budget
 from phantomdb.core.tables.rows import TableStore
 
@@ -292,7 +291,7 @@ class QueryEngine:
                     memory_limit_bytes=options.query_memory_bytes,
                     temporary_bytes=options.query_temporary_bytes,
                     temporary_folder=None if self._temporary is None else self._temporary.name,
-                    thread_count=machine.processor_count(),
+                    thread_count=options.vector_threads,
                     copy_folder=os.path.join(self.store.home, COLUMN_COPIES),
                 )
             return self._vector

@@ -17,7 +17,17 @@ OWN_GROUPS, GROUPS = "/proc/self/cgroup", "/sys/fs/cgroup"
 
 def memory_bytes() -> int:
     limits = [*_numbers("", "memory.max"), *_numbers("", "memory.high"), *_numbers("memory", "memory.limit_in_bytes")]
-    return min([os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"), *(numbers[0] for numbers in limits)])
+    physical = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    return min([physical, *(numbers[0] for numbers in limits), *_inherited_memory()])
+
+
+def _inherited_memory() -> Iterator[int]:
+    """In cgroups 1, the limit of groups that a container cannot see, as in a task of AWS ECS."""
+    for folder in _folders("memory"):
+        for line in _text(os.path.join(folder, "memory.stat")).splitlines():
+            name, _, number = line.partition(" ")
+            if name == "hierarchical_memory_limit" and number.isdecimal() and int(number):
+                yield int(number)
 
 
 def processor_count() -> int:

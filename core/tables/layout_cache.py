@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import RowCounts
@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.tables.layout import TableLayout
 
+V = TypeVar("V")
 SPARE_TABLES = 256  # how many more layouts there must be, before those of dropped tables are looked for again
 
 
@@ -26,6 +27,18 @@ class LayoutCache:
         self.references: dict[tuple[int, str], Any] = {}  # of constraints.reference_of
         self.counts: dict[int, RowCounts] = {}  # by table; by database, the sums of the tables that were removed
         self._removing, self._remove_at = threading.Lock(), SPARE_TABLES
+        self._followers: list[Callable[[int], object]] = []
+
+    def follow(self, forget: Callable[[int], object]) -> None:
+        """Has `forget` called with the id of each table whose layout is removed, so that no cache by table grows with
+        the tables that have ever been. It may be called for a temporary table that still exists."""
+        self._followers.append(forget)
+
+    def by_table(self) -> dict[int, V]:
+        """Returns a new such cache."""
+        cache: dict[int, V] = {}
+        self.follow(lambda table: cache.pop(table, None))
+        return cache
 
     def of(self, table: Table) -> TableLayout:
         """Any thread may call this; concurrent callers may compute the same layout twice."""
@@ -53,6 +66,8 @@ class LayoutCache:
             newest = max(catalog.objects)
             for number in [number for number in list(self._layouts) if number < newest and not catalog.get(number)]:
                 self._layouts.pop(number, None)
+                for forget in self._followers:
+                    forget(number)
                 if (rows := self.counts.pop(number, None)) is not None:
                     total = self._counts_at(rows.database, rows.database)
                     total.inserted += rows.inserted

@@ -29,13 +29,16 @@ class RowCount(NamedTuple):
     distance: int
 
 
-class _Counts(dict[int, RowCount]):
+class _Counts:
     """The last count of each table."""
+
+    def __init__(self, engine: QueryEngine) -> None:
+        self.by_table: dict[int, RowCount] = engine.tables.layouts.by_table()
 
 
 def counted(engine: QueryEngine, table: Table, *, is_fresh: bool = False) -> RowCount:
     """Returns the table's last count, or counts anew if that is too old. With `is_fresh` it always counts."""
-    counts = engine.shared(_Counts)
+    counts = engine.shared(_Counts, engine).by_table
     changed, latest = engine.statistics.changed[table.id], counts.get(table.id)
     if (
         latest is None

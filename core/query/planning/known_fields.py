@@ -321,7 +321,7 @@ class FieldsCache:
 
     def __init__(self, tables: TableStore, statistics: Callable[[], StatisticsCache]) -> None:
         self._tables, self._statistics = tables, statistics
-        self._entries: dict[int, _Entry] = {}
+        self._entries: dict[int, _Entry] = tables.layouts.by_table()
 
     def of(self, table: Table, rows: RowTransaction | None = None) -> KnownFields:
         """The fields of a table, including those of documents that the transaction of `rows` has written. The commit

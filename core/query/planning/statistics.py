@@ -11,13 +11,15 @@ of this process report the rows that they change (`note`); slightly outdated sta
 from __future__ import annotations
 
 import datetime
-from collections import Counter, defaultdict
+import weakref
+from collections import Counter, deque
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from decimal import Decimal
 from functools import partial
 from itertools import compress, filterfalse, groupby, repeat
 from operator import attrgetter, eq, is_
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec.structs import replace
 
@@ -75,10 +77,42 @@ Sample = Sequence[Sequence[Any]]
 _FIELD_CLASSES = {type(None), bool, int, float, Decimal, str, datetime.datetime}  # of the fields that are compared
 
 
+class KeptSamples:
+    """The budget of the rows that statistics keep for the columns and fields that nobody has asked for yet. The oldest
+    are dropped first, and read again if they are needed. Threads share it."""
+
+    def __init__(self, limit_bytes: int) -> None:
+        self.limit_bytes, self._counted_bytes = limit_bytes, 0
+        self._kept: deque[tuple[weakref.ref[PlannerStatistics], int]] = deque()
+
+    @property
+    def used_bytes(self) -> int:
+        return sum([size for reference, size in list(self._kept) if reference() is not None])
+
+    def add(self, statistics: PlannerStatistics, size_bytes: int) -> None:
+        self._kept.append((weakref.ref(statistics), size_bytes))
+        self._counted_bytes += size_bytes
+        with suppress(IndexError):  # another thread has been faster
+            while self._counted_bytes > self.limit_bytes and len(self._kept) > 1:
+                reference, size_bytes = self._kept.popleft()
+                self._counted_bytes -= size_bytes
+                if (oldest := reference()) is not None:
+                    oldest.drop_samples()
+
+
+class Sampling(NamedTuple):
+    """How statistics get rows of their table. `read` returns a sample with the stored columns that it is given, and
+    `numbers` are those that have statistics."""
+
+    table: Table
+    read: Callable[[Sequence[int]], Sample]
+    kept: KeptSamples
+    numbers: Sequence[int] = ()
+
+
 class PlannerStatistics:
     """The statistics of one table at one time. They are stale once more than `changed_limit` changes have been noted,
-    which is a `fraction` of the rows. `documents` returns a column of some rows, for statistics of its fields.
-    `sample` may be a function, which is called when a column is first asked for."""
+    which is a `fraction` of the rows. Without a `sample`, one is read when a column is first asked for."""
 
     moved_limit = -1.0  # the inserts and deletes up to which `row_count` holds
     kept_count = 0  # how many statistics before these had the same count
@@ -88,45 +122,52 @@ class PlannerStatistics:
         row_count: float,
         changed_limit: float,
         columns: Mapping[int, ColumnStatistics],
-        documents: Callable[[int], Sequence[object]],
-        table: Table | None = None,
-        numbers: Sequence[int] = (),
-        sample: Sample | Callable[[], Sample] = (),
+        sampling: Sampling | None = None,
+        sample: Sample | None = None,
         fraction: float = CHANGED_FRACTION,
     ) -> None:
         self.row_count, self.changed_limit, self.fraction = row_count, changed_limit, fraction
         self._columns: dict[int, ColumnStatistics | None] = dict(columns)
         self._fields: dict[tuple[int, tuple[str | int, ...]], ColumnStatistics | None] = {}
-        self._documents, self._read = dict[int, Sequence[object]](), documents
-        self._table, self._numbers, self._sample = table, numbers, sample
-        if not callable(sample):
-            self._take(sample)
+        self._documents: dict[int, Sequence[object]] = {}
+        self._sampling = sampling
+        self._sample: Sample | None = None
+        if sampling is not None and sample is not None:
+            self._take(sampling, sample)
 
-    def _take(self, sample: Sample) -> None:
+    def _take(self, sampling: Sampling, sample: Sample) -> Sample:
         """Keeps a small sample. Of a large one it keeps the statistics of all columns."""
-        if size_of(sample) > KEPT_BYTES:
-            self._columns.update({number: self._of_column(number, sample) for number in self._numbers})
-            sample = ()
-        self._sample = sample
+        if (size_bytes := size_of(sample)) > KEPT_BYTES:
+            self._columns.update({number: self._of_column(sampling, number, sample) for number in sampling.numbers})
+        else:
+            self._sample = sample
+            sampling.kept.add(self, size_bytes)
+        return sample
+
+    def drop_samples(self) -> None:
+        self._sample, self._documents = None, {}
 
     def column(self, number: int, path: tuple[str | int, ...] = ()) -> ColumnStatistics | None:
         """The statistics of a stored column, or of a field of the documents in it; None: there are none."""
+        sampling = self._sampling
         if path:
             if (number, path) not in self._fields:
-                self._fields[number, path] = self._of_field(number, path)
+                self._fields[number, path] = sampling and self._of_field(sampling, number, path)
             return self._fields[number, path]
-        if number not in self._columns and number in self._numbers and callable(read := self._sample):
-            self._take(read())
-        sample = self._sample  # first, since another thread may put statistics in its place
-        if number not in self._columns:
-            self._columns[number] = None if callable(sample) else self._of_column(number, sample)
-        return self._columns[number]
+        if number not in self._columns and sampling is not None and number in sampling.numbers:
+            if (sample := self._sample) is None:
+                sample = self._take(sampling, sampling.read(sampling.numbers))
+            if number not in self._columns:
+                self._columns[number] = self._of_column(sampling, number, sample)
+        return self._columns.get(number)
 
-    def _of_field(self, number: int, path: tuple[str | int, ...]) -> ColumnStatistics | None:
+    def _of_field(self, sampling: Sampling, number: int, path: tuple[str | int, ...]) -> ColumnStatistics | None:
         """Returns the statistics of a field of documents, or None if its values are lists or of several kinds."""
         if (documents := self._documents.get(number)) is None:
-            documents = self._read(number)
-            self._documents[number] = some_of(documents, max(1, len(documents) * KEPT_BYTES // size_of(documents)))
+            documents = [row[0] for row in sampling.read([number])]
+            size_bytes = size_of(documents)
+            self._documents[number] = some_of(documents, max(1, len(documents) * KEPT_BYTES // size_bytes))
+            sampling.kept.add(self, min(size_bytes, KEPT_BYTES))
         read = field_reader([str(step) for step in path], ANY)
         values = [read(document) for document in documents]
         if not values or not {type(value) for value in values} <= _FIELD_CLASSES:
@@ -136,16 +177,14 @@ class PlannerStatistics:
         except TypeError:  # the values have no common order
             return None
 
-    def _of_column(self, number: int, sample: Sample) -> ColumnStatistics | None:
-        if self._table is None or number not in self._numbers:
-            return None
-        position = self._numbers.index(number)
+    def _of_column(self, sampling: Sampling, number: int, sample: Sample) -> ColumnStatistics | None:
+        table, position = sampling.table, sampling.numbers.index(number)
         values = [row[position] for row in sample]
         if not values:
             return None
-        found = column_statistics(values, *compared(self._table, number), self.row_count)
-        in_pieces = 0 if self._table.spread_by else rows_in_pieces(self.row_count)
-        if in_pieces > SAMPLED_PIECES and compared(self._table, number) == (True, False):
+        found = column_statistics(values, *compared(table, number), self.row_count)
+        in_pieces = 0 if table.spread_by else rows_in_pieces(self.row_count)
+        if in_pieces > SAMPLED_PIECES and compared(table, number) == (True, False):
             distinct = _distinct_in_runs(values[-in_pieces:], self.row_count)
             return replace(found, distinct_count=max(distinct, found.distinct_count))
         return found
@@ -246,18 +285,20 @@ class StatisticsCache:
     def __init__(self, tables: TableStore) -> None:
         self._tables = tables
         self.changed = ChangeCounts()
-        self._updated: defaultdict[int, int] = defaultdict(int)  # ... of which these are known to be updates
-        self._analyzed: dict[int, int] = {}  # ... at the time of the last ANALYZE
-        self._seen: dict[int, int] = {}
-        self._moved: dict[int, int] = {}  # inserted and deleted rows, at the time of the last statistics
-        self._cached: dict[int, tuple[Table, PlannerStatistics]] = {}
+        self.samples, by_table = KeptSamples(tables.store.options.sample_bytes), tables.layouts.by_table
+        tables.layouts.follow(self.changed.forget)
+        self._updated: dict[int, int] = by_table()  # ... of which these are known to be updates
+        self._analyzed: dict[int, int] = by_table()  # ... at the time of the last ANALYZE
+        self._seen: dict[int, int] = by_table()
+        self._moved: dict[int, int] = by_table()  # inserted and deleted rows, at the time of the last statistics
+        self._cached: dict[int, tuple[Table, PlannerStatistics]] = by_table()
         self.foreign: ForeignChanges | None = None  # on a node of a cluster, or after a long transaction
 
     def note(self, table: int, count: int, *, is_update: bool = False) -> None:
         """Notes that `count` rows of the table have changed, or are about to."""
         self.changed.add(table, count)
         if is_update:
-            self._updated[table] += count
+            self._updated[table] = self._updated.get(table, 0) + count
 
     def seen(self, table: int, row_count: int) -> None:
         """Notes the number of rows that a scan has found. On a follower no statement reports what changes."""
@@ -275,19 +316,8 @@ class StatisticsCache:
         if cached is None or cached[0] is not table or not 0.5 <= (row_count + 1) / (cached[1].row_count + 1) <= 2:
             if cached is not None:
                 self.note(table.id, RENEWING_CHANGES)
-            numbers, documents = _sampled_columns(table), partial(self._documents, table)
-            self._cached[table.id] = (
-                table,
-                PlannerStatistics(
-                    row_count,
-                    self.changed[table.id],
-                    {},
-                    documents,
-                    table,
-                    numbers,
-                    partial(self._sample, table, numbers),
-                ),
-            )
+            sampling = self._sampling(table, _sampled_columns(table))
+            self._cached[table.id] = table, PlannerStatistics(row_count, self.changed[table.id], {}, sampling)
 
     def analyzed(self, table: int) -> None:
         """Notes that ANALYZE has stored new statistics."""
@@ -302,7 +332,7 @@ class StatisticsCache:
 
     def _of_analyze(self, table: Table, gathered: TableStatistics) -> PlannerStatistics:
         limit = self._analyzed.get(table.id, 0) + gathered.row_count * CHANGED_FRACTION + CHANGED_ROWS
-        return PlannerStatistics(float(gathered.row_count), limit, gathered.columns, partial(self._documents, table))
+        return PlannerStatistics(float(gathered.row_count), limit, gathered.columns, self._sampling(table))
 
     def is_stale(self, table: int, statistics: PlannerStatistics) -> bool:
         return self.changed[table] > statistics.changed_limit
@@ -319,7 +349,7 @@ class StatisticsCache:
         try:
             statistics = self._computed(table, before, core)
         except GroupUnavailable:  # the statement may not need that group; these are stale
-            return before or PlannerStatistics(COUNTED_ROWS, -1, {}, lambda _number: ())
+            return before or PlannerStatistics(COUNTED_ROWS, -1, {})
         finally:
             if core is not None:
                 core.track_reads(tracks)
@@ -353,13 +383,12 @@ class StatisticsCache:
         except GroupUnavailable:
             return ()
 
-    def _documents(self, table: Table, number: int) -> Sequence[object]:
-        return [row[0] for row in self._sample(table, [number])]
+    def _sampling(self, table: Table, numbers: Sequence[int] = ()) -> Sampling:
+        return Sampling(table, partial(self._sample, table), self.samples, numbers)
 
     def _computed(
         self, table: Table, before: PlannerStatistics | None, core: TransactionCore | None
     ) -> PlannerStatistics:
-        documents = partial(self._documents, table)
         changed = self.changed[table.id]
         stored = self._tables.catalogs.statistics(table.id)
         if stored is not None and not self.is_stale(table.id, analyzed := self._of_analyze(table, stored)):
@@ -367,18 +396,14 @@ class StatisticsCache:
         numbers = _sampled_columns(table)
         moved = changed - self._updated.get(table.id, 0)
         kept = before if before and moved <= before.moved_limit and before.kept_count < KEPT_COUNTS else None
-        rows, sample = (
-            sample_of(self._tables, table, numbers, core)
-            if kept is None
-            else (kept.row_count, partial(self._sample, table, numbers))
-        )
+        rows, sample = sample_of(self._tables, table, numbers, core) if kept is None else (kept.row_count, None)
         fraction, slack = CHANGED_FRACTION, min(CHANGED_ROWS, FEWEST_CHANGED_ROWS + 3 * rows)
         if before is not None and abs(before.row_count - rows) <= rows * CHANGED_FRACTION:
             fraction = min(2 * before.fraction, 1.0)  # rows change, but their number does not
         if before is not None and rows <= 2 * before.row_count + FEWEST_CHANGED_ROWS / 2:
             slack = CHANGED_ROWS
         statistics = PlannerStatistics(
-            rows, changed + rows * fraction + slack, {}, documents, table, numbers, sample, fraction
+            rows, changed + rows * fraction + slack, {}, self._sampling(table, numbers), sample, fraction
         )
         if kept is not None:
             statistics.moved_limit, statistics.kept_count = kept.moved_limit, kept.kept_count + 1

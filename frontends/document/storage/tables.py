@@ -597,13 +597,14 @@ def _exactly(value: object, target: Type) -> Any:
 # -------------------------------------------------------------------- cache
 
 
-class _Tables(dict[int, DocumentTable]):
-    """By id."""
+class _Tables:
+    def __init__(self, engine: QueryEngine) -> None:
+        self.by_id: dict[int, DocumentTable] = engine.tables.layouts.by_table()
 
 
 def document_table(engine: QueryEngine, table: Table) -> DocumentTable:
     """The shared object for a definition of a table."""
-    cache = engine.shared(_Tables)
+    cache = engine.shared(_Tables, engine).by_id
     documents = cache.get(table.id)
     if documents is None or documents.table is not table:
         layout = engine.tables.layouts.of(table)

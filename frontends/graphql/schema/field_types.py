@@ -51,7 +51,7 @@ class FieldTypes:
 
     def __init__(self, engine: QueryEngine) -> None:
         self._fields, self._catalogs, self._store = engine.fields, engine.tables.catalogs, engine.store
-        self._entries: dict[int, _Entry] = {}
+        self._entries: dict[int, _Entry] = engine.tables.layouts.by_table()
         self._term = self._store.term  # of the entries: another leader may have kept other types
         self._version: tuple[Catalog, int, Hashable] | None = None  # (catalog, timestamp, version)
         self._collections: tuple[Catalog, list[Table]] | None = None  # of the last catalog
@@ -76,7 +76,8 @@ class FieldTypes:
         if not table.is_flexible:
             return sampled
         if self._term is not self._store.term:
-            self._term, self._entries = self._store.term, {}
+            self._term = self._store.term
+            self._entries.clear()
         entry = self._entries.get(table.id)
         if entry is not None and entry.table is table and entry.sampled is sampled:
             return entry.inferred

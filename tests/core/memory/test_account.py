@@ -21,7 +21,8 @@ from phantomdb.core.options import Options
 from phantomdb.core.query.planning.sampling import SAMPLED_BYTES
 from phantomdb.core.query.planning.statistics import sample_of
 from phantomdb.core.query.vector.arrow.results import ArrowRows
-from phantomdb.core.support import stopping
+from phantomdb.core.support import machine, stopping
+from phantomdb.core.tables import layout_cache
 from tests.support.spies import calls_of
 
 pytestmark = pytest.mark.one_worker("looks at the account of one process")
@@ -219,7 +220,7 @@ def test_the_view_shows_who_holds_what_to_those_who_may_see_it(db: phantomdb.Dat
     own = "SELECT holder, bytes > 2e6, temporary_bytes > 9e6 FROM pg_stat_memory WHERE pid = pg_backend_pid()"
     assert db.sql(own).fetchall() == [("result", True, False), ("result", False, True)]
     shares = dict(db.sql("SELECT holder, limit_bytes FROM pg_stat_memory WHERE pid IS NULL").fetchall())
-    assert list(shares) == ["process", "memtables", "block cache", "plans", "vector executor", "rows"]
+    assert list(shares) == ["process", "memtables", "block cache", "plans", "samples", "vector executor", "rows"]
     assert shares["process"] == 64 * MIB
     with db.session() as other:
         other.sql("CREATE ROLE ann; SET ROLE ann")
@@ -246,6 +247,42 @@ def test_large_plans_do_not_stay_cached_beyond_their_share(db: phantomdb.Databas
         branches = " ".join(f"WHEN id = {number} THEN 'n{turn}'" for number in range(400 + turn))
         assert db.sql(f"UPDATE t SET name = CASE {branches} END RETURNING name").scalar() == f"n{turn}"
     assert plans() - before < 8
+
+
+@pytest.mark.slow
+def test_samples_keep_to_their_share_and_are_read_again(db):
+    statistics = []
+    for number in range(12):
+        db.sql(
+            f"CREATE TABLE t{number} AS SELECT n % 7 AS kind, repeat(md5(n::text), 5) FROM generate_series(1, 900) n"
+        )
+        table = db.queries.tables.catalogs.as_of(0).find_table("main", "public", f"t{number}")
+        statistics.append((db.queries.statistics.of(table), table.columns[0].id))
+    used, limit = db.sql("SELECT bytes, limit_bytes FROM pg_stat_memory WHERE holder = 'samples'").fetchone()
+    assert 0 < used <= limit and statistics[0][0]._sample is None
+    assert [one.column(kind).distinct_count for one, kind in statistics] == [7] * 12
+
+
+@pytest.mark.slow
+def test_what_was_learned_of_dropped_tables_is_forgotten(db, monkeypatch):
+    monkeypatch.setattr(layout_cache, "SPARE_TABLES", 4)
+    db.queries.tables.layouts._remove_at = 4
+    for number in range(60):
+        with db.session() as session:
+            session.sql("CREATE TEMP TABLE t AS SELECT n FROM generate_series(1, 9) n")
+            assert session.sql("SELECT count(*) FROM t a JOIN t b USING (n) WHERE n > 5").scalar() == 4
+        db[f"c{number}"].insert_one({"a": 1})
+        assert db.sql(f"SELECT a FROM c{number}").scalar() == 1
+        db[f"c{number}"].drop()
+    engine = db.queries
+    assert max(map(len, (engine.statistics._cached, engine.statistics._moved, engine.fields._entries))) < 12
+
+
+@pytest.mark.parametrize(("processors", "mebibytes", "threads"), [(32, 109, 3), (32, 1024, 32), (8, 16, 2), (1, 16, 1)])
+def test_duckdb_gets_the_threads_that_its_memory_carries(monkeypatch, processors, mebibytes, threads):
+    monkeypatch.setattr(machine, "processor_count", lambda: processors)
+    with phantomdb.open(":memory:", query_memory_bytes=mebibytes * MIB) as db:
+        assert db.options.vector_threads == threads
 
 
 @pytest.mark.slow

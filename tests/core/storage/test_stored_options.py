@@ -118,6 +118,15 @@ def test_a_damaged_options_file_is_named_and_repair_resets_it(tmp_path: Path) ->
     ("own", "files"),
     [
         ("0::/pods/a", {"pods/a/memory.max": "max", "pods/memory.max": 512 * MIB, "pods/a/cpu.max": "50000 100000"}),
+        (
+            "4:memory:/task/container\n2:cpu:/",
+            {
+                "memory/memory.limit_in_bytes": (1 << 63) - 4096,
+                "memory/memory.stat": f"rss 4096\nhierarchical_memory_limit {512 * MIB}",
+                "cpu/cpu.cfs_quota_us": 100000,
+                "cpu/cpu.cfs_period_us": 100000,
+            },
+        ),
         ("0::/not/mounted", {"memory.max": 512 * MIB, "memory.high": "max", "cpu.max": "100000 100000"}),
         (
             "4:memory:/a\n2:cpu,cpuacct:/a\n0::/",

@@ -22,5 +22,8 @@ cdef class ChangeCounts:
         cdef ChangeCount count = self.of(table)
         count.rows += rows
 
+    def forget(self, table):
+        self.counts.pop(table, None)
+
     cdef ChangeCount of(self, table):
         return self.counts.get(table) or self.counts.setdefault(table, ChangeCount())
