@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Container, Iterator
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, NamedTuple, Protocol, cast, runtime_checkable
 
 from phantomdb.core._ext.storage.feed import FeedCursor
 
@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 MOST_BATCH_BYTES = 2 << 30  # of one commit, in memory: five million small rows
 ROWS_PREFIX = 0x74  # the only keyspace with a feed whose keys may lie in groups
 ID_BYTES = 4  # of a table or index, at the beginning of its keys there
+LARGE_VALUES = 1 << 31  # in an id: the table's large values, and the marks of its order of writes
 WAIT_MS = 200  # longest wait without the GIL, so that Ctrl-C takes effect
 
 # Called with a timestamp, it names the tables whose changes the reader needs up to there; None: all.
@@ -84,12 +85,25 @@ def open_feed(
     most_batch_bytes = most_batch_bytes or MOST_BATCH_BYTES
     if isinstance(store, RemoteLog):
         return store.remote_feed(prefix, from_ts, most_batch_bytes, wanted)
+    if prefix == ROWS_PREFIX and prefixes is None:
+        prefixes = _WantedIds(store, wanted)
     open_own = partial(_own_cursor, store, prefix, from_ts, most_batch_bytes, prefixes)
     if prefix != ROWS_PREFIX or (store.replica is None and store.engine.routing is None):
         return open_own()
     from phantomdb.core.storage.sharding.feed import ShardedFeed
 
     return ShardedFeed(store, from_ts, most_batch_bytes, open_own, wanted)
+
+
+class _WantedIds:
+    """The ids under which the wanted tables keep their rows and what belongs to them, and the id 0 of signs."""
+
+    def __init__(self, store: LocalStore, wanted: Wanted) -> None:
+        self._engine, self._wanted = store.engine, wanted
+
+    def __contains__(self, prefix: object) -> bool:
+        number = int.from_bytes(cast("bytes", prefix), "big") & ~LARGE_VALUES
+        return not number or (tables := self._wanted(self._engine.visible_timestamp)) is None or number in tables
 
 
 def _own_cursor(

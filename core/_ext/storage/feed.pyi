@@ -33,7 +33,7 @@ class FeedCursor:
     def wait(self, timeout_ms: int) -> None:
         """Waits until a batch newer than the last one may be available, or until the timeout."""
     def narrow(self, beginnings: Container[bytes], size: int) -> None:
-        """From now on, batches leave out the keys whose first `size` bytes are not among `beginnings`, which may change
-        between two batches. Range deletes stay, and so does the first change of each batch."""
+        """From now on, large batches leave out the keys whose first `size` bytes are not among `beginnings`, which may
+        change between two batches. Range deletes stay, and so does the first change of each batch."""
     def close(self) -> None:
         """Releases the pinned log segment and versions."""

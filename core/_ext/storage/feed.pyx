@@ -43,6 +43,7 @@ from .tree.view cimport (Partition, View, view_find_tombstones, view_release, vi
 cdef enum:
     SYNC_WAIT_MS = 10                # polling interval while waiting for a sync in progress
     CHANGE_BYTES = 300               # approximate memory of a change, besides its key and value
+    WHOLE_BYTES = 65536              # of a batch, below which it costs more to ask what is needed than to read it
 
 WINDOW_BYTES = 64 << 20              # of batches that are rebuilt from versions at a time
 
@@ -302,8 +303,8 @@ cdef class FeedCursor:
                 raise ValueError("a log record holds a malformed batch")
             if operation.key_size == 0 or <uint8_t> operation.key[0] != self.prefix:
                 continue
-            if changes and not (operation.kind == KIND_RANGE_DELETE
-                                or self.is_needed(operation.key, operation.key_size)):
+            if size > WHOLE_BYTES and not (operation.kind == KIND_RANGE_DELETE
+                                           or self.is_needed(operation.key, operation.key_size)):
                 continue
             size += CHANGE_BYTES + operation.key_size + operation.value_size
             if size > self.max_batch_bytes:

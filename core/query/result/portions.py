@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 PORTION_BYTES = 2 << 20
-FIRST_ROWS = 16  # of a portion, which tell how wide the next are
+FIRST_ROWS = 2  # of a portion, which tell how wide the next are
 GROWTH = 8
 
 

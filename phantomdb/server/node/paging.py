@@ -9,14 +9,14 @@ from phantomdb.core.query.result.portions import portion
 from phantomdb.protocol.values import packed
 
 T = TypeVar("T")
-PAGE_BYTES = 8 << 20
-HELD_BYTES = 24 << 20  # of the items that are taken at a time, which are larger in memory than in a page
+PAGE_BYTES = 8 << 20  # of a part of a portion whose items have suddenly got wider
 SAMPLES = 8  # items of a page that are encoded to estimate its size
 
 
 def paged(take: Callable[[int], list[T]], count: int) -> tuple[list[T], Iterator[list[T]] | None]:
-    """The first page, and the others if there may be any. `take` gives so many of the next items, or the rest."""
-    items, has_more = portion(take, count, HELD_BYTES)
+    """The first page, and the others if there may be any. `take` gives so many of the next items, or the rest. Only one
+    portion is in memory at a time; the others stay with their result, which draws on the account and can spill."""
+    items, has_more = portion(take, count)
     if not has_more and _fitting(items) >= len(items):
         return items, None
     pages = _pages(items, take, count)
@@ -27,7 +27,7 @@ def _pages(items: list[T], take: Callable[[int], list[T]], count: int) -> Iterat
     while items:
         size = _fitting(items)
         yield from (items[start : start + size] for start in range(0, len(items), size))
-        items, _ = portion(take, count, HELD_BYTES)
+        items, _ = portion(take, count)
 
 
 def _fitting(items: list[T]) -> int:

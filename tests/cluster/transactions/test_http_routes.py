@@ -123,12 +123,14 @@ def test_a_request_ends_with_its_client_or_its_node(monkeypatch: pytest.MonkeyPa
 def test_a_user_keeps_no_ticket_at_the_first_node(
     cluster: tuple[list[Nearby], httpx.Client], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def ticket(service: Service, _caller: object) -> Ticket:
+    async def admit(service, request):
         events.append("open")
-        return Ticket(service.allowances.of("ada"), partial(events.append, "close"), 1 << 30)
+        ticket = Ticket(service.allowances.of("ada"), partial(events.append, "close"), 1 << 30)
+        request.scope["state"]["ticket"] = ticket
+        return service.caller(request)
 
     (nodes, client), events = cluster, list[str]()
-    monkeypatch.setattr(Service, "ticket", ticket)
+    monkeypatch.setattr(Service, "admit", admit)
     post(client, WHERE, {"org": next(tenants_at(nodes[1]))})
     assert events[:3] == ["open", "close", "open"]
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import datetime
+import os
 import random
 import threading
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +15,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import FeedLost
 from phantomdb.core.errors.statements import UndefinedTable
+from tests.support.waiting import PATIENCE_S
 
 pytestmark = pytest.mark.variants("workers", "compacting")
 
@@ -231,3 +234,18 @@ def test_a_reader_that_resumes_after_a_flush_hears_of_each_truncated_table(tmp_p
         db.sql("TRUNCATE a, b")
     with phantomdb.open(tmp_path) as db, db.changes(since=since) as stream:
         assert [(change.table.name, change.key) for change in stream.next(120).changes] == [("a", None), ("b", None)]
+
+
+@pytest.mark.parametrize("count", [2000, 40_000], ids=["logged", "spilled"])
+@pytest.mark.parametrize("is_live", [True, False])
+def test_a_reader_takes_only_its_own_tables_of_a_large_commit(tmp_path, monkeypatch, count, is_live):
+    monkeypatch.setattr("phantomdb.core.storage.feed.MOST_BATCH_BYTES", 200_000)
+    with phantomdb.open(tmp_path, durability="none", memtable_bytes=4 << 20) as db:
+        db.sql("CREATE TABLE event (id int PRIMARY KEY, body text); CREATE TABLE note (id int PRIMARY KEY, body text)")
+        long, since = os.urandom(10_000).hex(), db.timestamp
+        with db.changes(["note"], timeout_s=PATIENCE_S) as live:
+            with db.transaction():
+                db.sql("INSERT INTO event SELECT n, md5(n::text) FROM generate_series(1, ?) n", [count])
+                db.sql("INSERT INTO note VALUES (1, 'short'), (2, ?)", [long])
+            with nullcontext(live) if is_live else db.changes(["note"], since=since, timeout_s=PATIENCE_S) as feed:
+                assert [tuple(change.new) for change in next(feed).changes] == [(1, "short"), (2, long)]
