@@ -125,7 +125,8 @@ def _keeps_cents(source: Type, target: Type, value: object, kept: object) -> boo
     near = cast("float", kept)
     if abs(near) < CENTS_LOST_FROM[target.bits] or not (amount := _AMOUNT.fullmatch(text := to_text(value, source))):
         return True
-    return Decimal(text) in (Decimal(f"{near:.{len(amount[1] or '')}f}"), Decimal(to_text(near, target)))
+    shortest = to_text(near, target), repr(near)  # they differ for a number halfway between two floats
+    return Decimal(text) in map(Decimal, (f"{near:.{len(amount[1] or '')}f}", *shortest))
 
 
 def _of_texts(type_: Type) -> Type:

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 
     from phantomdb.core.options import Options
 
+FREE_BYTES = 1 << 20  # that a collection may hold in any case
+COPIES = 4  # of a piece, while it is encoded or decoded
 STEPS = 8  # a claim grows by an eighth at a time
 WAIT_S = 10.0  # for holders that are idle or waiting, perhaps for a lock of this statement
 LOOK_S = 0.02
@@ -106,11 +108,22 @@ class Claim:
     def _of_others(self) -> int:
         return sum([claim.memory_bytes for claim in claims() if claim is not self])
 
+    def _grantable(self) -> int:
+        return min(self._most_granted, (self._limits.shared_bytes - self._of_others()) // 2)
+
     def grow(self, size: int) -> int:
         """Asks to hold `size` bytes in all, and returns how many it may hold now, which can be more or fewer."""
-        most = min(self._most_granted, (self._limits.shared_bytes - self._of_others()) // 2)
-        if size <= most:
+        if size <= (most := self._grantable()):
             self.memory_bytes = min(most, size + size // STEPS)
+        return self.memory_bytes
+
+    def has_room(self, size: int) -> bool:
+        """Whether it may hold `size` bytes in all. It grows if it must."""
+        return size <= max(FREE_BYTES, self.memory_bytes) or size <= self.grow(size)
+
+    def reserve(self, size: int) -> int:
+        """Takes as much as it can of `size` bytes, for work that must know its limit in advance, and returns that."""
+        self.memory_bytes = min(size, max(FREE_BYTES, self._grantable()))
         return self.memory_bytes
 
     def require(self, size: int) -> int:
@@ -203,3 +216,25 @@ class Claim:
             f"the statement cannot use its temporary files ({os.strerror(number)}): make room in "
             f"{self._limits.folder or 'the folder for them'}, or name another temporary_folder"
         )
+
+
+class Room:
+    """The room for one piece on its way into or out of the database, such as a page of a result. The piece is copied
+    several times, so pieces get smaller when many are under way."""
+
+    _claim: Claim | None = None
+
+    def __init__(self, purpose: str, most_bytes: int) -> None:
+        self._purpose, self._most_bytes = purpose, most_bytes
+
+    def takes(self, size: int) -> bool:
+        """Whether the piece may grow to `size` bytes."""
+        if size <= FREE_BYTES // COPIES or size > self._most_bytes:
+            return size <= self._most_bytes
+        self._claim = self._claim or claim_for(self._purpose)
+        return self._claim.has_room(COPIES * size)
+
+    def reserve(self) -> int:
+        """Returns how large the next piece may be, for one whose size must be known in advance."""
+        self._claim = self._claim or claim_for(self._purpose)
+        return min(self._most_bytes, self._claim.reserve(COPIES * self._most_bytes) // COPIES)

@@ -15,6 +15,7 @@ from phantomdb.core.errors.statements import BadFileFormat, DatatypeMismatch
 from phantomdb.core.files.files import BATCH_ROWS, BLOCK_BYTES, location_of, opened
 from phantomdb.core.files.formats.fields import column_of, reader_of, type_for
 from phantomdb.core.files.values import Batch
+from phantomdb.core.memory.account import Room
 from phantomdb.core.values import Type
 
 SIGNATURE = b"PGCOPY\n\xff\r\n\0"
@@ -26,7 +27,8 @@ def batches(path: str, names: Sequence[str], types: Sequence[Type], encoding: st
     readers = [_reader(type_, encoding) for type_ in types]
     with opened(path) as file:
         _skip_header(file)
-        first, block = 1, file.read(BLOCK_BYTES)
+        room = Room("load", BLOCK_BYTES)
+        first, block = 1, file.read(block_bytes := room.reserve())
         while block and not block.startswith(TRAILER):
             buffers, count, size = binary_rows(block, readers, first, BATCH_ROWS)
             if count:
@@ -34,7 +36,7 @@ def batches(path: str, names: Sequence[str], types: Sequence[Type], encoding: st
                 yield Batch(names, columns, count, partial(location_of, "row", first), is_stored=True)
                 first, block = first + count, block[size:]
             # Twice as much each time for a very long row. A length that is wrong must not reserve its memory.
-            more = file.read(max(0, BLOCK_BYTES - len(block)) if count else max(BLOCK_BYTES, len(block)))
+            more = file.read(max(0, block_bytes - len(block)) if count else max(block_bytes, len(block)))
             if not (count or more):
                 raise BadFileFormat(f"row {first}: unexpected EOF in COPY data")
             block += more

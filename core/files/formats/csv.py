@@ -19,6 +19,7 @@ from phantomdb.core._ext.text.csv_records import PlainCells, inner_quote, record
 from phantomdb.core.errors.statements import BadFileFormat, CharacterNotInRepertoire
 from phantomdb.core.files.files import BLOCK_BYTES, FileFormat, Report, count_lines, match_header, opened, right_width
 from phantomdb.core.files.values import Batch
+from phantomdb.core.memory.account import Room
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -84,8 +85,8 @@ class _Blocks:
     def read(self, *, only_first: bool) -> Iterator[bytes]:
         """Yields blocks of whole records. `only_first`: one record, and no more of the file than it needs. May raise
         BadFileFormat or CharacterNotInRepertoire."""
-        data = b""
-        while more := self._read(max(BLOCK_BYTES, len(data))):
+        data, room = b"", Room("load", BLOCK_BYTES)
+        while more := self._read(max(room.reserve(), len(data))):
             data += more
             if not only_first and self._quote not in data and b"\n" in data:
                 end, quote, is_open = data.rfind(b"\n") + 1, -1, False

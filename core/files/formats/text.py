@@ -10,6 +10,7 @@ from phantomdb.core._ext.wire.field_reader import text_rows
 from phantomdb.core.files.files import BLOCK_BYTES, FileFormat, Report, location_of, match_header, opened
 from phantomdb.core.files.formats.fields import column_of
 from phantomdb.core.files.values import Batch
+from phantomdb.core.memory.account import Room
 
 
 class TextFile:
@@ -20,9 +21,9 @@ class TextFile:
 
     def batches(self, report: Report | None) -> Iterator[Batch]:
         with opened(self.path, report=report) as file:
-            rest = b""
+            rest, room = b"", Room("load", BLOCK_BYTES)
             while not self.is_ended:
-                data = file.read(max(BLOCK_BYTES, len(rest)))  # twice as much each time, for a very long line
+                data = file.read(max(room.reserve(), len(rest)))  # twice as much each time, for a very long line
                 block, rest = _at_line_end(rest + data) if data else (rest, b"")
                 if not data and not block:
                     return

@@ -46,6 +46,7 @@ from phantomdb.core.files.names import Name, as_collection, find_table, name_of
 from phantomdb.core.files.values import Batch, RowInErrors, column_type, values_or_errors
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.indexes.keys import ByteRange, Row
+from phantomdb.core.memory.account import Claim
 from phantomdb.core.query.sessions.earlier_view import as_statement
 from phantomdb.core.query.sessions.implicit import run_implicit
 from phantomdb.core.storage.locks import Mode
@@ -177,17 +178,26 @@ def _run_insert(session: Session, number: int, columns: Sequence[Column], batche
     return session.run_statement(partial(_insert, session, number, columns, batches), target=number)
 
 
+def _taken(batches: list[Batch], claim: Claim) -> Iterator[Batch]:
+    """The batches, each of which is freed when it has been used."""
+    while batches:
+        yield batches.pop(0)
+    claim.release()
+
+
 def _load_alone(
     session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch], *, is_free: bool
 ) -> int:
     """Loads outside of a transaction, in the way that suits the number of rows and the store."""
     pending, few, count, size = _stoppable(batches), [], 0, 0
-    while count <= FEW_ROWS and size <= FEW_BYTES and (batch := next(pending, None)) is not None:
+    claim, is_small = Claim("load", session.engine.limits), True
+    while is_small and (batch := next(pending, None)) is not None:
         few.append(batch)
         count, size = count + batch.row_count, size + batch.memory_bytes
-    if count <= FEW_ROWS and size <= FEW_BYTES:
+        is_small = count <= FEW_ROWS and size <= FEW_BYTES and claim.has_room(size)
+    if is_small:
         return _commit_insert(session, number, columns, few)
-    whole, store = Rereading(chain(few, pending), lambda: _stoppable(batches)), session.engine.store
+    whole, store = Rereading(chain(_taken(few, claim), pending), lambda: _stoppable(batches)), session.engine.store
     is_local = store.replica is None and store.engine.routing is None and not store.is_attached
     if is_free and is_local and not session.needs_receipt:
         with _transaction(session):
@@ -447,7 +457,8 @@ class _Ingest:
         self.outgoing: list[tuple[Reference, set[bytes]]] = [(key, set()) for key in self.writer.rules.parents]
         self.snapshot = rows.transaction.snapshot_timestamp
         store = session.engine.store
-        limit = min(SORT_BYTES, store.options.row_bytes) // (1 + len(self.layout.indexes))
+        self._claim = Claim("load", session.engine.limits)
+        limit = self._claim.reserve(SORT_BYTES) // (1 + len(self.layout.indexes))
         folder = store.options.temporary_folder
         self.runs = {self.table.id: SortedRuns(limit, folder)}
         self.runs |= {index.index.id: SortedRuns(limit, folder) for index in self.layout.indexes}
@@ -462,6 +473,7 @@ class _Ingest:
         store = self.session.engine.store
         batches = _filled(self.layout, self.columns, batches, self.writer.default)
         with contextlib.ExitStack() as stack:
+            stack.callback(self._claim.release)
             for runs in self.runs.values():
                 stack.enter_context(runs)
             count = sum(

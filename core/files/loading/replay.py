@@ -8,6 +8,7 @@ from itertools import chain
 
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.files.values import Batch
+from phantomdb.core.memory.account import claim_for
 
 KEPT_BYTES = 64 << 20  # of a stream
 
@@ -30,7 +31,7 @@ class _Recording:
     """The batches of a stream, which later iterations get from memory."""
 
     def __init__(self, stream: Iterator[Batch]) -> None:
-        self._stream, self._bytes = stream, 0
+        self._stream, self._bytes, self._claim = stream, 0, claim_for("load")
         self._kept: list[Batch] | None = []  # None: some are gone
 
     def __iter__(self) -> Iterator[Batch]:
@@ -43,7 +44,10 @@ class _Recording:
         if (batch := next(self._stream, None)) is not None and kept is not None:
             kept.append(batch)
             self._bytes += batch.memory_bytes
-        self._kept = kept if self._bytes <= KEPT_BYTES else None
+        if kept is not None and self._bytes <= KEPT_BYTES and self._claim.has_room(self._bytes):
+            self._kept = kept
+        else:
+            self._claim.release()
         return batch
 
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from bson import Int64
 
+from phantomdb.core.memory.account import Room
 from phantomdb.frontends.document.tailing import AWAIT_S, Tail
 from phantomdb.frontends.document.wire.failures import CursorNotFound
 from phantomdb.frontends.document.wire.messages import sendable, with_array
@@ -43,7 +44,7 @@ class OpenCursor:
     def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], Document]:
         """Returns the next documents as BSON, and the other fields of the answer."""
         encoded_documents: list[bytes] = []
-        size = 0
+        size, room = 0, Room("result", BATCH_BYTES)
         while not self.is_done:
             if self._waiting is None:
                 document = next(self._documents, None)
@@ -52,7 +53,7 @@ class OpenCursor:
                     break
                 self._waiting = sendable(document)
             # Reads one document more than the batch has, to know whether it is the last batch.
-            if len(encoded_documents) == count or (encoded_documents and size + len(self._waiting) > BATCH_BYTES):
+            if len(encoded_documents) == count or (encoded_documents and not room.takes(size + len(self._waiting))):
                 break
             encoded_documents.append(self._waiting)
             size += len(self._waiting)

@@ -81,7 +81,7 @@ if TYPE_CHECKING:
     from phantomdb.server.node.server_state import ServerState
 
 PAGE_ROWS = 10_000  # in an answer; the rest waits for "next"
-STREAM_BYTES = 8 << 20  # of Arrow data in a page
+STREAM_BYTES = 2 << 20  # of Arrow data in a page
 UPLOADED_CALL_BYTES_MAX = 2 << 30
 _CHANGING = frozenset(call.name for call in CALLS if call.may_write)  # these must take effect only once
 _IN_BULK = ("many", "documents", "kv")  # these may be uploaded

@@ -23,6 +23,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from phantomdb.core.errors import LimitExceeded
+from phantomdb.core.memory.account import Room
 from phantomdb.server.admission.quotas import readers_part
 from phantomdb.server.failures import NotFound
 from phantomdb.server.requests.flows import left
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
 
 FIRST_BATCH = 8  # items encoded at first; later as many as their size allows
-BATCH = 1000
+BATCH, BATCH_BYTES = 1000, 256 << 10
 PAGES_IN_BUDGET = 16  # a page is copied several times, and its items are larger than their text
 
 
@@ -167,12 +168,13 @@ class Pages:
         asked for, or fewer at the end. `ahead` holds the item that was already fetched, if any. `encode` turns items
         into an array."""
         texts, count, size, batch = [], 0, 0, FIRST_BATCH
-        while ahead and count < self._limit and size < self._bytes_max:
+        self._room = Room("result", self._bytes_max - 1)  # it lasts as long as the page
+        while ahead and count < self._limit and self._room.takes(size):
             items = ahead + fetch(min(batch, self._limit - count) - 1)
             texts.append(encode(items)[1:-1])
             count += len(items)
             size += len(texts[-1])
-            batch = max(1, min(BATCH, 4 * count, (self._bytes_max - size) * count // max(size, 1)))
+            batch = max(1, min(BATCH, 4 * count, min(self._bytes_max - size, BATCH_BYTES) * count // max(size, 1)))
             ahead = fetch(1)
         return msgspec.Raw(b"[" + b",".join(texts) + b"]"), count, ahead
 

@@ -19,7 +19,7 @@ import polars
 import pyarrow as pa
 import pyarrow.parquet
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 import phantomdb
@@ -335,6 +335,7 @@ KINDS = {
     data=st.lists(st.tuples(*[kind | st.none() for kind in KINDS.values()]), max_size=8),
     form=st.sampled_from(["text", "csv", "jsonl", "parquet"]),
 )
+@example(data=[(None, 3.413433964455147e16, *[None] * 8)], form="jsonl")
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 def test_copy_round_trips_all_types(database: phantomdb.Database, tmp_path: Path, data: list[Any], form: str) -> None:
     columns = (

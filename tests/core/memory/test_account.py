@@ -6,6 +6,7 @@ import gc
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from itertools import count
 from pathlib import Path
 
@@ -16,7 +17,7 @@ from phantomdb.core.errors.statements import OutOfQueryMemory
 from phantomdb.core.files.loading import load
 from phantomdb.core.files.values import Batch
 from phantomdb.core.memory import account
-from phantomdb.core.memory.account import Claim, Limits
+from phantomdb.core.memory.account import Claim, Limits, Room
 from phantomdb.core.options import Options
 from phantomdb.core.query.planning.sampling import SAMPLED_BYTES
 from phantomdb.core.query.planning.statistics import sample_of
@@ -314,7 +315,7 @@ def test_a_load_of_few_wide_rows_does_not_read_all_ahead(
     with db.session() as session:
         table = db.queries.tables.catalogs.as_of(0).find_table("main", "public", "t")
         load.load_batches(session, table, ["n", "body"], batches())
-    assert read_at_start == [load.FEW_BYTES // MIB]
+    assert read_at_start == [db.options.row_bytes // 2 // MIB]
     assert db.sql("SELECT count(*) FROM t").scalar() == 41
 
 
@@ -397,3 +398,43 @@ def test_a_result_in_a_file_becomes_arrow_in_parts_of_one_schema(db: phantomdb.D
     batches = list(pa.RecordBatchReader.from_stream(result))
     assert pa.Table.from_batches(batches) == result.arrow()
     assert number != "n * 0.5" or max(batch.nbytes for batch in batches) < 2 * MIB
+
+
+def test_pieces_get_smaller_when_many_are_under_way(db):
+    rooms = [Room("result", 2 * MIB) for _ in range(20)]
+    sizes = [room.reserve() for room in rooms]
+    assert sizes == sorted(sizes, reverse=True) and sizes[0] > sizes[-1] == account.FREE_BYTES // account.COPIES
+    late = Room("result", 2 * MIB)
+    assert late.takes(sizes[-1]) and not late.takes(sizes[0])
+    rooms.clear()
+    assert late.takes(sizes[0]) and not late.takes(2 * MIB + 1)
+
+
+@pytest.mark.slow
+def test_the_results_of_duckdb_draw_on_the_account(db):
+    db.sql("SET phantomdb.executor = 'vector'")
+    query = "SELECT n, repeat('x', 1000) FROM generate_series(1, 1800) n"
+    held = [db.sql(query) for _ in range(12)]
+    used, limit = db.sql("SELECT bytes, limit_bytes FROM pg_stat_memory WHERE holder = 'rows'").fetchone()
+    assert 0 < used <= limit
+    assert all([n for n, _ in result] == list(range(1, 1801)) for result in held)
+
+
+@pytest.mark.slow
+def test_open_transactions_spill_early_when_others_hold_much(tmp_path):
+    def fill(number):
+        """Returns whether the transaction has spilled. It stays open."""
+        transaction = stack.enter_context(stack.enter_context(db.session()).transaction())
+        before = set(tmp_path.rglob("*.run"))
+        for key in range(rows):
+            transaction.kv.put(b"%d/%06d" % (number, key), bytes(1000))
+        return set(tmp_path.rglob("*.run")) != before
+
+    gc.collect()  # the transactions of other tests count too
+    with phantomdb.open(tmp_path, memtable_bytes=16 * MIB, durability="none") as db:
+        rows = db.options.transaction_bytes * 3 // 4 // 1100
+        with ExitStack() as stack:
+            assert [fill(number) for number in range(4)] == [False, False, True, True]
+        with ExitStack() as stack:
+            assert not fill(4)
+        assert sum(1 for _ in db.kv.scan()) == 5 * rows

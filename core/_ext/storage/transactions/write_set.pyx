@@ -15,7 +15,8 @@ Catching up inserts the operations added since the last time. When the index is 
 payload; cursors keep the old one alive. A rollback cuts the payload but keeps the index, and records the undone
 sequence numbers, which are never reused; so frequent rollbacks do not rebuild the index each time. When memory is full,
 the writes spill to disk as a run, sorted by the index, and payload and index start again. The payload keeps only what
-each write consults: range deletes and the largest keys.
+each write consults: range deletes and the largest keys. The large payloads of a process together may take twice the
+limit of one; beyond that a transaction spills early.
 
 Point reads need only the index's hash table, so the index is sorted when the first cursor is made. Many transactions
 never make one, because they scan only tables and indexes that they have not written.
@@ -37,14 +38,17 @@ from ..interpreter cimport PyThreadState, release_gil, restore_gil
 from ..memtable.memtable cimport (memtable_add_tombstone, memtable_cursor, memtable_defer_order, memtable_get,
                                   memtable_insert, memtable_new, memtable_release, memtable_restore_order)
 from ..cursors.read_cursor cimport covering_tombstone
+from ..platform cimport add_u64, load_u64, sub_u64
 from .runs cimport RunFolder, Runs, runs_add, runs_cursor, runs_free, runs_get, runs_join, runs_rollback
 from ..status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, WRITE_SET_FULL, fail, raise_status
 
 cdef uint64_t LAST_SEQUENCE = <uint64_t> 0xFFFFFFFFFFFFFFFF
 cdef size_t MAX_REUSED_BYTES = 65536                         # by write_set_clear
 cdef size_t FIRST_PAYLOAD_BYTES = 1024                  # malloc keeps blocks up to this size at hand
+cdef size_t FREE_PAYLOAD_BYTES = 1 << 20                # that a write set may keep whatever the others have
 cdef size_t FIELD_BYTES_MAX = <size_t> 0xFFFFFFFF        # sizes in an operation have 32 bits
 cdef uint64_t INDEX_BYTES_MAX = <uint64_t> 1 << 35       # what a memtable can address
+cdef uint64_t large_bytes = 0                           # the capacities of all payloads beyond FREE_PAYLOAD_BYTES
 
 
 cdef WriteSet *write_set_new(size_t limit_bytes, const RunFolder *folder) noexcept nogil:
@@ -67,11 +71,28 @@ cdef void _drop_index(WriteSet *write_set) noexcept nogil:
         write_set.undone_count = 0
 
 
+cdef inline void _count_capacity(size_t old, size_t new) noexcept nogil:
+    if old > FREE_PAYLOAD_BYTES:
+        sub_u64(&large_bytes, old)
+    if new > FREE_PAYLOAD_BYTES:
+        add_u64(&large_bytes, new)
+
+
+# Whether `more` bytes would double a large payload although others leave no room for that.
+cdef inline bint _is_crowded(const WriteSet *write_set, size_t more) noexcept nogil:
+    cdef size_t capacity = write_set.payload_capacity
+    if more <= capacity - write_set.payload_size or capacity < FREE_PAYLOAD_BYTES:
+        return False
+    cdef uint64_t others = load_u64(&large_bytes) - (capacity if capacity > FREE_PAYLOAD_BYTES else 0)
+    return others != 0 and others + 2 * capacity > 2 * write_set.limit_bytes
+
+
 cdef void write_set_free(WriteSet *write_set) noexcept nogil:
     if write_set == NULL:
         return
     _drop_index(write_set)
     counted_free(write_set.payload)
+    _count_capacity(write_set.payload_capacity, 0)
     free(write_set.steps)
     free(write_set.undone)
     gaps_free(write_set.gaps)
@@ -147,6 +168,7 @@ cdef int _reserve_payload(WriteSet *write_set, size_t more) noexcept nogil:
     payload = <char *> counted_realloc(write_set.payload, capacity)
     if payload == NULL:
         return _fail_no_memory()
+    _count_capacity(write_set.payload_capacity, capacity)
     write_set.payload = payload
     write_set.payload_capacity = capacity
     return OK
@@ -220,7 +242,7 @@ cdef int write_set_add(WriteSet *write_set, int kind, uint32_t hash_prefix, cons
         return _fail_too_large(write_set)
     size = operation_size(key_size, value_size)
     left -= _charged_bytes(write_set)            # earlier writes stayed within the limit
-    if left < size + WRITE_SET_OPERATION_BYTES:
+    if left < size + WRITE_SET_OPERATION_BYTES or _is_crowded(write_set, size):
         status = _spill(write_set) if write_set.folder != NULL and write_set.operation_count else OK
         if status < 0:
             return status
@@ -473,6 +495,7 @@ cdef int _forget_spilled(WriteSet *write_set) noexcept nogil:
             if status < 0:
                 break
     counted_free(old.payload)
+    _count_capacity(old.payload_capacity, 0)
     free(old.steps)
     write_set.last_sequence, write_set.next_step = old.last_sequence, write_set.payload_size
     write_set.spilled_count += old.operation_count - write_set.operation_count
