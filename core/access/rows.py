@@ -170,8 +170,8 @@ class _SnapshotVerdicts:
 class GuardedRows(RowTransaction):
     """The rows of a transaction as its session's role may use them. All state is that of `unguarded`."""
 
-    __slots__ = ("_last_writer", "_unguarded", "_verdicts", "session")
-    _last_writer: GuardedRows | None  # by its own rows
+    __slots__ = ("_turn", "_unguarded", "_verdicts", "session")
+    _turn: GuardedRows | None  # the own rows of the last writer; None: its table has no policies
     _unguarded: RowTransaction
     _verdicts: _SnapshotVerdicts | None
     session: SessionState
@@ -180,20 +180,12 @@ class GuardedRows(RowTransaction):
         _set(self, "session", session)
         _set(self, "_unguarded", rows)
         _set(self, "_verdicts", verdicts)
-        _set(self, "_last_writer", None)
+        _set(self, "_turn", None)
 
     def for_statement(self) -> GuardedRows:
         """Returns the same rows for a statement that reads or changes many rows of one table. They run a policy's
         subqueries once for all rows with the same values, so stop using them once another table may have changed."""
         return GuardedRows(self.session, self._unguarded, _SnapshotVerdicts())
-
-    def for_writer(self, before: GuardedRows | None) -> GuardedRows:
-        """for_statement(), or the rows that a writer had `before` if no other writer has had a turn since."""
-        if before is not None and before is self._last_writer:
-            return before
-        rows = self.for_statement()
-        _set(self, "_last_writer", rows)
-        return rows
 
     @property
     def space(self) -> NoReturn:
@@ -307,15 +299,22 @@ class GuardedWriter(TableWriter):
         super().__init__(rules, rows.unguarded, unfinished)
         rows.fence_all(self._rights.role_ids, writes=True)
 
-    @property
-    def _guarded(self) -> GuardedRows:
-        """The rows for this writer's turn. The writers of a nested mutation take turns, and one may have changed what
-        the policies of another read."""
-        self._own = self._shared.for_writer(self._own)
+    def _take_turn(self) -> GuardedRows | None:
+        """Returns the rows that test this writer's policies; None: it has none. The writers of a nested mutation take
+        turns, and one may have changed what the policies of another read."""
+        if self._known.has_policies and (self._own is None or self._own is not self._shared._turn):
+            self._own = self._shared.for_statement()
+        _set(self._shared, "_turn", self._own)
         return self._own
 
-    def get(self, row_key: bytes) -> Row | None:
-        return self._guarded.get(self.layout, row_key)
+    def get(self, row_key: bytes, command: str = "select") -> Row | None:
+        """None also if the policies for `command` hide the row."""
+        rows, known = self._take_turn(), self._known
+        mask = known.mask if known.is_readable else self._shared.mask(self._table)
+        row = self._transaction_rows.get(self.layout, row_key)
+        if row is None or (rows is not None and rows.failed(self._table, command, row) is not None):
+            return None
+        return row if mask is None else mask(row)
 
     def insert(self, values: Sequence[object], arbiter: int | None = None) -> Row | None:
         self._require_write("INSERT", [position for position, value in enumerate(values) if value is not DEFAULT])
@@ -323,7 +322,7 @@ class GuardedWriter(TableWriter):
 
     def update(self, row_key: bytes, old: Row, values: Sequence[object]) -> Row | None:
         self._require_write("UPDATE", [position for position, value in enumerate(values) if value is not old[position]])
-        return self._checked(super().update, row_key, old, values) if self.may_update(row_key) else None
+        return self._checked(super().update, row_key, old, values) if self._allows("update", row_key) else None
 
     def _require_write(self, event: str, positions: Sequence[int]) -> None:
         """Checks the grants for an "INSERT", "UPDATE" or "DELETE" that assigns to the columns at these positions."""
@@ -339,14 +338,18 @@ class GuardedWriter(TableWriter):
         self._known.writes.put(key, None)
 
     def may_update(self, row_key: bytes) -> bool:
-        return self._stored(row_key, "update") is not None
+        return self.get(row_key, "update") is not None
+
+    def _allows(self, command: str, row_key: bytes) -> bool:
+        """Whether no policy keeps the role from the row. Without policies the change itself finds out if it exists."""
+        return (self._take_turn() is None and self._known.is_readable) or self.get(row_key, command) is not None
 
     def delete(self, row_key: bytes) -> bool:
         self._require_write("DELETE", ())
-        return self._stored(row_key, "delete") is not None and super().delete(row_key)
+        return self._allows("delete", row_key) and super().delete(row_key)
 
     def holder(self, index: int, values: Sequence[object]) -> bytes | None:
-        table, rows = self._table, self._guarded
+        table, rows = self._table, self._take_turn() or self._shared
         self._rights.require("update", table, ())
         self._rights.require(
             "select",
@@ -359,14 +362,11 @@ class GuardedWriter(TableWriter):
             raise InsufficientPrivilege(message, table=table.name)
         return row_key
 
-    def _stored(self, row_key: bytes, command: str) -> Row | None:
-        return self._guarded.shown(self._table, self._transaction_rows.get(self.layout, row_key), command)
-
     def _checked(self, change: Callable[..., Row | None], *arguments: object) -> Row | None:
         """Calls `change` with the policies checked for this row alone, not for the rows that its foreign keys
         change."""
-        rows, known = self._guarded, self._known
-        set_checks(self, ((None, partial(self._require, rows)),) if known.has_policies else ())
+        rows, known = self._take_turn(), self._known
+        set_checks(self, () if rows is None else ((None, partial(self._require, rows)),))
         try:
             row = change(*arguments)
         except QueryError as error:

@@ -196,7 +196,7 @@ class CompiledMutation(Struct, frozen=True):
         writer = MutationWriter(run, self.schema)
         rows: list[Any] = []
         if self.target is not None:
-            rows = session.executor.execute(self.target, run.rows, run.parameters, "").fetchall()
+            rows = session.executor.rows_of(self.target, run.rows, run.parameters)
         entity, counts, keys = self.schema_field.entity, self.schema_field.counts, []
         match self.schema_field.verb:
             case "insert":
