@@ -1,14 +1,14 @@
 """Validation of a document by graphql-core's rules, in one traversal that also finds how it uses its variables.
 
-The rules about variables need all usages, for which graphql-core walks each definition once more. Here they run last.
-That would change the order of errors, so the first error ends the traversal, and validate() then reports all of them.
+The rules about variables need all usages, for which graphql-core walks each definition once more. Here they run last,
+and so their errors follow those of the other rules.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from typing import Any
 
 from graphql import (
     ArgumentNode,
@@ -26,7 +26,6 @@ from graphql import (
     VariablesInAllowedPositionRule,
     Visitor,
     get_named_type,
-    validate,
 )
 from graphql.validation.validation_context import VariableUsage, VariableUsageVisitor
 from msgspec import Struct, field
@@ -43,9 +42,9 @@ from phantomdb.frontends.graphql.schema.enums import lenient
 from phantomdb.frontends.graphql.schema.floats import FiniteFloatsRule
 from phantomdb.frontends.graphql.traversal import Traversal
 
-ALL_RULES = (*map(lenient, RULES), FiniteFloatsRule)
 # No schema has @defer or @stream, so the rules about them can only add to the error about an unknown directive.
-_DECIDING_RULES = tuple([rule for rule in ALL_RULES if "StreamDirective" not in rule.__name__])
+ALL_RULES = (*[lenient(rule) for rule in RULES if "StreamDirective" not in rule.__name__], FiniteFloatsRule)
+ERRORS_MAX = 100
 
 
 class Uses(Struct):
@@ -121,8 +120,20 @@ class Findings(Visitor):
             uses.by_value.add(name)
 
 
+class _ByIdentity(dict[object, object]):
+    """A memo for nodes, whose own hash reads their whole subtree each time."""
+
+    def get(self, node: object, default: object = None) -> object:
+        return super().get(id(node), default)
+
+    def __setitem__(self, node: object, value: object) -> None:
+        super().__setitem__(id(node), value)
+
+
 class _Context(ValidationContext):
     findings: Findings
+    _fragment_spreads: Any
+    _recursive_variable_usages: Any
 
     def get_variable_usages(self, node: OperationDefinitionNode | FragmentDefinitionNode) -> list[VariableUsage]:
         usages = self.findings.usages.get(id(node))
@@ -131,7 +142,7 @@ class _Context(ValidationContext):
 
 _FINDING = Traversal([Findings])
 _VALIDATING = Traversal(
-    [NestingVisitor, VariableUsageVisitor, Findings, *_DECIDING_RULES],
+    [NestingVisitor, VariableUsageVisitor, Findings, *ALL_RULES],
     late=(NoUndefinedVariablesRule, NoUnusedVariablesRule, VariablesInAllowedPositionRule),
 )
 
@@ -146,33 +157,33 @@ def findings_in(schema: SchemaBase, document: DocumentNode) -> Findings:
 
 def validated(schema: SchemaBase, document: DocumentNode) -> Findings:
     """Examines a document, and raises RequestError unless it is valid."""
-    findings = _if_valid(schema, document)
-    errors = (validate(schema.graphql, document, ALL_RULES) if findings is None else ()) or [
+    errors: list[GraphQLError] = []
+
+    def report(error: GraphQLError) -> None:
+        if len(errors) >= ERRORS_MAX:
+            raise GraphQLError("Too many validation errors, error limit reached. Validation aborted.")
+        errors.append(error)
+
+    info = TypeInfo(schema.graphql)
+    context, collector = _Context(schema.graphql, document, info, report), VariableUsageVisitor(info)
+    context._fragment_spreads, context._recursive_variable_usages = _ByIdentity(), _ByIdentity()
+    findings = context.findings = Findings(info, collector.usages)
+    nesting = NestingVisitor(fragments) if (fragments := fragments_of(document.definitions)) else None
+    visitors = [nesting, collector, findings, *[rule(context) for rule in ALL_RULES]]
+    try:
+        findings.node_count = _VALIDATING.run(document, info, visitors)
+    except GraphQLError as error:  # a limit of errors, of nesting or of work
+        errors.append(GraphQLError(error.message, error.nodes))
+    except RecursionError:
+        errors.append(GraphQLError("Validation aborted."))
+    errors = errors or [
         GraphQLError(f"The {node.operation.value} operation is not supported by the schema.", node)
         for node in document.definitions  # graphql-core has this rule only from 3.3 on
         if isinstance(node, OperationDefinitionNode) and schema.graphql.get_root_type(node.operation) is None
     ]
     if errors:
         raise RequestError(errors if schema.limits.introspection else without_suggestions(errors), VALIDATION_FAILED)
-    return findings or findings_in(schema, document)
-
-
-def _if_valid(schema: SchemaBase, document: DocumentNode) -> Findings | None:
-    errors: list[GraphQLError] = []
-
-    def stop(error: GraphQLError) -> None:
-        errors.append(error)  # a rule might catch it
-        raise error
-
-    info = TypeInfo(schema.graphql)
-    context, collector = _Context(schema.graphql, document, info, stop), VariableUsageVisitor(info)
-    findings = context.findings = Findings(info, collector.usages)
-    nesting = NestingVisitor(fragments) if (fragments := fragments_of(document.definitions)) else None
-    visitors = [nesting, collector, findings, *[rule(context) for rule in _DECIDING_RULES]]
-    with suppress(GraphQLError, RecursionError):
-        findings.node_count = _VALIDATING.run(document, info, visitors)
-        return None if errors else findings
-    return None
+    return findings
 
 
 def fragments_of(definitions: Sequence[object]) -> dict[str, FragmentDefinitionNode]:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from graphql import GraphQLError, parse, validate
+from graphql import DocumentNode, GraphQLError, ScalarLeafsRule, parse, validate
 
 import phantomdb
 from phantomdb.frontends.graphql import validation
@@ -37,13 +37,17 @@ def schema() -> Iterator[Any]:
 def require_same_verdict(schema: Any, text: str) -> bool:
     """Returns whether the document is valid."""
     document = parse(text)
-    expected = [error.formatted for error in validate(schema.graphql, document, validation.ALL_RULES)]
-    assert (validation._if_valid(schema, document) is None) == bool(expected), text
-    if expected:
-        with pytest.raises(RequestError) as refusal:
-            validation.validated(schema, document)
-        assert [error["message"] for error in refusal.value.errors] == [error["message"] for error in expected]
+    expected = [error.message for error in validate(schema.graphql, document, validation.ALL_RULES)]
+    assert sorted(messages_of(schema, document)) == sorted(expected), text
     return not expected
+
+
+def messages_of(schema: Any, document: DocumentNode) -> list[str]:
+    try:
+        validation.validated(schema, document)
+    except RequestError as refusal:
+        return [error["message"] for error in refusal.errors]
+    return []
 
 
 @pytest.mark.slow
@@ -63,10 +67,18 @@ def test_documents_with_one_changed_word_are_judged_as_by_graphql_core(schema: A
     assert not all(verdicts)
 
 
-@pytest.mark.parametrize("text", TEXTS, ids=["query", "several"])
-def test_a_valid_document_is_not_validated_twice(schema: Any, text: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delattr(validation, "validate")
-    assert validation.validated(schema, parse(text)).node_count > 30
+@pytest.mark.parametrize("text", ["{ flight { id } }", "{ flight { nothing } }"], ids=["valid", "invalid"])
+def test_a_document_is_validated_once(schema: Any, text: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    seen = list[str]()
+    monkeypatch.setattr(ScalarLeafsRule, "enter_field", lambda _rule, node, *_: seen.append(node.name.value))
+    assert bool(messages_of(schema, parse(text))) == ("nothing" in text)
+    assert len(seen) == 2
+
+
+def test_validation_ends_at_the_limit_of_errors(schema: Any) -> None:
+    messages = messages_of(schema, parse("{ __typename " + " ".join(f"@a{n}" for n in range(150)) + " }"))
+    assert len(messages) == validation.ERRORS_MAX + 1
+    assert messages[-1].startswith("Too many validation errors")
 
 
 @pytest.mark.parametrize(
