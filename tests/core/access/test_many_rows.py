@@ -10,6 +10,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.query.changes.policies import RowCondition
+from phantomdb.core.tables.rows import RowTransaction
 
 TENANTS = """
 CREATE ROLE member;
@@ -107,6 +108,17 @@ def test_a_later_part_of_a_nested_insert_tests_anew(db: phantomdb.Database) -> N
     with db.session(role="member") as user:
         result = user.graphql("mutation { insertItem(rows: {id: 101, after: {id: 1, item: {id: 100}}}) { id } }")
     assert [error["extensions"]["code"] for error in result.errors] == ["insufficient_privilege"]
+
+
+def test_a_change_in_a_table_without_policies_reads_its_row_once(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    db.sql("ALTER TABLE item DISABLE ROW LEVEL SECURITY")
+    reads, get = list[object](), RowTransaction.get
+    monkeypatch.setattr(RowTransaction, "get", lambda *given: (reads.append(given[-1]), get(*given))[1])
+    with db.session(role="member") as user:
+        assert user.graphql("mutation { it: updateItemById(id: 2, inc: {size: 1}) { size } }").data["it"] == {"size": 1}
+    assert len(reads) == 1
 
 
 def test_a_policy_that_reads_its_own_table_sees_each_row(db: phantomdb.Database) -> None:
