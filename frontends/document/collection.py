@@ -19,6 +19,7 @@ from pymongo.errors import InvalidOperation
 from pymongo.operations import IndexModel, SearchIndexModel
 from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult
 
+from phantomdb.core._ext.rows.documents.rows import COUNT, DOCUMENTS
 from phantomdb.core._ext.rows.row_reader import STALE
 from phantomdb.core._ext.rows.spilling.holding import Holding
 from phantomdb.core.catalog.constraints import create_index, drop_index
@@ -31,7 +32,7 @@ from phantomdb.core.support.hints import lead as add_hints
 from phantomdb.frontends.document.calls import bulk, parts
 from phantomdb.frontends.document.calls.distinct import one_of_each
 from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
-from phantomdb.frontends.document.calls.runner import CollectionRunner
+from phantomdb.frontends.document.calls.runner import CollectionRunner, all_tables
 from phantomdb.frontends.document.collation import collated, locale_of
 from phantomdb.frontends.document.column_order import Types, below, ordered, with_keys
 from phantomdb.frontends.document.commands import search_indexes
@@ -120,6 +121,12 @@ def _distinct_values(documents: Iterable[Document], path: tuple[str, ...], types
     return [by_key[order] for order in sorted(by_key)]
 
 
+def _aggregated(core: Session, aggregation: Aggregation, hint: Hint) -> Iterator[Document]:
+    with all_tables(core) as rows:
+        yield from map(unscored, aggregation.run(rows, hint))
+    aggregation.close()
+
+
 class Collection:
     """A collection, as Database.collection() returns it."""
 
@@ -201,7 +208,7 @@ class Collection:
             session = self._runner.session(None)
             if (document := fast.find_by_id(session, wanted)) is not STALE:
                 return document  # type: ignore[no-any-return]
-            if (several := fast.find_by_index(session, wanted, 1)) is not STALE:
+            if (several := fast.find_by_index(session, wanted, 1, DOCUMENTS)) is not STALE:
                 return several[0] if several else None
         cursor = self.find(wanted, *arguments, **named)
         if (arguments or named) and (few := cursor._few(1)) is not None:
@@ -224,16 +231,20 @@ class Collection:
         collation: CollationArgument = None,
         maxTimeMS: int | None = None,  # noqa: N803
     ) -> int:
+        is_plain = type(filter) is dict and session is None and hint is None and collation is None
+        fast = self._runner.fast if is_plain else None
+        count: Any = STALE if fast is None else fast.find_by_index(self._runner.session(None), filter, 0, COUNT)
         try:
-            with self._runner.read(session, maxTimeMS) as documents, collated(locale_for(collation, documents)):
-                compiled = compile_filter(filter, allows_text=True)
-                count = 0 if documents is None else documents.count(compiled, hint)
+            if count is STALE:
+                with self._runner.read(session, maxTimeMS) as documents, collated(locale_for(collation, documents)):
+                    compiled = compile_filter(filter, allows_text=True)
+                    count = 0 if documents is None else documents.count(compiled, hint)
         except CommandNotSupportedOnView:
             stages = [*find_as_pipeline(filter, (), 0, 0), {"$count": "n"}]
             counts = self.aggregate(stages, session, hint=hint, collation=collation, maxTimeMS=maxTimeMS)
             count = sum(document["n"] for document in counts)
-        count = max(count - skip, 0)
-        return min(count, limit) if limit else count
+        left: int = max(count - skip, 0)
+        return min(left, limit) if limit else left
 
     def estimated_document_count(self, comment: object = None, *, maxTimeMS: int | None = None) -> int:  # noqa: N803
         """The number of documents. For a large collection it is the last count, if few documents have changed since."""
@@ -312,14 +323,9 @@ class Collection:
             with self._runner.read_tables(session) as rows:
                 return Aggregation(core, self.name, pipeline, let, None, locale).explain(rows, hint)
 
-        documents = self._aggregated(session, aggregation, hint)
+        documents = _aggregated(core, aggregation, hint)
         first = list(itertools.islice(documents, FIRST_BATCH))
         return CommandCursor(first if len(first) < FIRST_BATCH else itertools.chain(first, documents), explain)
-
-    def _aggregated(self, session: Transaction | None, aggregation: Aggregation, hint: Hint) -> Iterator[Document]:
-        with self._runner.read_tables(session) as rows:
-            yield from map(unscored, aggregation.run(rows, hint))
-        aggregation.close()
 
     def _replace_collection(self, name: str, documents: Sequence[Document]) -> None:
         """Replaces all documents of a collection; others see it happen at once. Indexes and validator stay."""

@@ -241,13 +241,13 @@ class Cursor:
 
     def _few(self, limit: int = 0) -> list[Document] | None:
         """Returns the documents by CollectionRunner.find_few(). None if that declines, or if the cursor has more
-        options than a filter and a choice of fields."""
+        options than a filter, a limit and a choice of fields."""
         projection = self._projection
         if (projection is not None and not projection.only_selects) or (
-            self._sort or self._skip or self._limit or self._hint or self._session or self._collation or self._type
+            self._sort or self._skip or self._hint or self._session or self._collation or self._type
         ):
             return None
-        found = self.collection._runner.find_few(self._arguments["filter"], limit)
+        found = self.collection._runner.find_few(self._arguments["filter"], limit or self._limit)
         return found if found is None or projection is None else list(map(projection.apply, found))
 
     def _tail(self) -> Tail:
@@ -311,7 +311,7 @@ class Cursor:
         sort, end = self._sort or (), self._skip + self._limit if self._limit else 0
         access = documents.access_path(filter_, sort, end, self._hint)
         if sort and end and not access.is_sorted and self._may_plan(documents):
-            few = path_to_few(documents, access, filter_, 0, too_many(documents), in_key_order=True)
+            few, _ = path_to_few(documents, access, filter_, 0, too_many(documents), in_key_order=True)
             if few is None and (planned := self._by_plan(documents)) is not None:
                 return planned
             access = few or access

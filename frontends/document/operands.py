@@ -27,6 +27,8 @@ def truncated(value: object) -> int | None:
 
 def whole(value: Any) -> int | None:
     """A whole number within 64 bits as an int; None: the value is something else."""
+    if type(value) is int and -1 << 63 <= value < 1 << 63:
+        return value
     integer = truncated(value)
     return integer if integer is not None and integer == values.number_of(value) else None
 

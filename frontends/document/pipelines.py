@@ -46,6 +46,7 @@ from phantomdb.frontends.document.planning.few import few_of
 from phantomdb.frontends.document.planning.matches import (
     DECODED_COST,
     GROUPED_COST,
+    KEPT_PLAN_RUNS,
     SLOW_COST,
     TooManyDocuments,
     has_ties,
@@ -354,8 +355,11 @@ class Aggregation:
             if access.is_sorted:
                 return run_stages_by(access), None
             limit = 0 if self._sort else self._limit
-            few = path_to_few(documents, access, self._filter, limit, bound, in_key_order=has_ties(reach))
+            few, count = path_to_few(documents, access, self._filter, limit, bound, in_key_order=has_ties(reach))
             access, is_few = few or access, few is not None
+            if self._group is None and count * KEPT_PLAN_RUNS > bound:
+                engine, table = self.session.engine, documents.table.table
+                is_few = plans.read_by_stages(engine, table, self._pipeline, count if runs else 0) < bound
         if is_few and not (is_unwound and (runs or not writes(self._pipeline))):
             return run_stages_by(access), None
         if is_few and (results := self._unless_many(documents, access)) is not None:

@@ -50,6 +50,8 @@ class Descending:
 
 def direction(value: object) -> int:
     """Returns the direction of a sort, 1 or -1. Raises MongoDB's errors for any other value."""
+    if type(value) is int and value in (1, -1):
+        return value
     if isinstance(value, Mapping):
         if "$meta" in value:
             raise CommandNotSupported("a sort by $meta is not supported here: put the score into a field first")
@@ -66,7 +68,7 @@ def sort_fields(specification: SortSpecification) -> list[tuple[tuple[str, ...],
         raise fail(15976, "$sort stage must have at least one sort key")
     fields = []
     for path, value in pairs:
-        if not isinstance(path, str) or not path or any(not step for step in path.split(".")):
+        if not isinstance(path, str) or not path or "" in path.split("."):
             raise BadValue(f"FieldPath field names may not be empty strings ($sort by {path!r})")
         if path.startswith("$"):
             raise fail(16410, f"FieldPath field names may not start with '$' ($sort by {path!r})")

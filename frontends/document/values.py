@@ -116,7 +116,8 @@ def decode_value(data: bytes) -> Any:
 def stored(value: object) -> Any:
     """Returns a value as reading it back will give it. Raises InvalidDocument or OverflowError if it cannot be
     stored."""
-    return value if type(value) in _UNCHANGED else decode_value(encode(value))
+    is_unchanged = -1 << 31 <= value < 1 << 31 if type(value) is int else type(value) in _UNCHANGED
+    return value if is_unchanged else decode_value(encode(value))
 
 
 def decode(data: bytes) -> Document:

@@ -170,9 +170,9 @@ class FastCollection:
             self._direct.note(session, began_s, 0)
         return counts
 
-    def find_by_index(self, session: Session, filter_: Mapping[str, object], most: int = FEW) -> Any:
-        """The documents for {path: value}, if an index over the path finds at most `most`. STALE: take the general
-        path."""
+    def find_by_index(self, session: Session, filter_: Mapping[str, object], limit: int, form: int) -> Any:
+        """The DOCUMENTS for {path: value} up to a `limit`, or their COUNT, if an index over the path finds few. STALE:
+        take the general path."""
         if len(filter_) != 1 or session.transaction_state.rows is not None or not self._is_open_to(session):
             return STALE
         ((path, value),) = filter_.items()
@@ -185,14 +185,14 @@ class FastCollection:
                 return STALE
         elif type(value) not in PLAIN:
             return STALE
-        began_s = self._finds.start_clock()
+        began_s, is_enough = self._finds.start_clock(), 0 < limit <= FEW
         try:
-            found = self._plain.equal(number, value, most, self.version_row)
+            found = self._plain.equal(number, value, limit if is_enough else FEW, is_enough, form, self.version_row)
         except UnicodeEncodeError:  # the general path words the error
             return STALE
         if type(value) is datetime.datetime and session.engine.store.now() != as_of:  # the two reads may disagree
             return STALE
-        if found is not STALE:
+        if found is not STALE and form == DOCUMENTS:  # a count is a statement of its own
             self._finds.note(session, began_s, 0)
         return found
 

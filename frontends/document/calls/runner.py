@@ -12,10 +12,11 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core._ext.rows.documents.rows import DOCUMENTS
 from phantomdb.core._ext.rows.row_reader import STALE
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.roles import Role
-from phantomdb.frontends.document.calls.fast import FEW, FastCollection
+from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView, invalid_text
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
@@ -155,14 +156,14 @@ class CollectionRunner:
         return STALE if fast is None else fast.find_by_id(self.session(None), filter_)
 
     def find_few(self, filter_: Mapping[str, Any] | None, limit: int = 0) -> list[Document] | None:
-        """The documents for {path: value}, if the key or an index finds few, and no more than a `limit`. None: take
-        the general path."""
+        """The documents for {path: value}, up to a `limit`, if the key or an index finds few. None: take the general
+        path."""
         if not filter_ or len(filter_) > 1 or (fast := self.fast or self.look()) is None:
             return None
         session = self.session(None)
         if (document := fast.find_by_id(session, filter_)) is not STALE:
             return [] if document is None else [document]
-        documents = fast.find_by_index(session, filter_, min(limit or FEW, FEW))
+        documents = fast.find_by_index(session, filter_, limit, DOCUMENTS)
         return None if documents is STALE else documents
 
     # ---------------------------------------------------------------- writing

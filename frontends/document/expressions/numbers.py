@@ -28,6 +28,7 @@ from phantomdb.frontends.document.values import DECIMAL_CONTEXT, Decimal128, Num
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
+_DECIMALS = Decimal128, Decimal
 _PI = Decimal("3.141592653589793238462643383279502884197")
 
 
@@ -48,16 +49,17 @@ def result(value: Number) -> Number:
 
 
 def is_decimal(value: object) -> bool:
-    return isinstance(value, Decimal128 | Decimal)
+    return isinstance(value, _DECIMALS)
 
 
 def combine(function: Callable[[Any, Any], Any], a: Number, b: Number) -> Number:
     """A function of two numbers in their common class."""
-    if is_decimal(a) or is_decimal(b):
+    if isinstance(a, _DECIMALS) or isinstance(b, _DECIMALS):
         with _local():
             return result(function(values.to_decimal(a), values.to_decimal(b)))
     try:
-        return widened(result(function(a, b)), a, b)
+        value: Number = function(a, b)
+        return value if type(value) is float else widened(result(value), a, b)
     except OverflowError:
         return math.inf
 
@@ -116,7 +118,8 @@ def subtract(a: object, b: object) -> Number | datetime.datetime:
 def multiply(*items: Any) -> Number:
     product: Number = 1
     for item in items:
-        to_number(item, "$multiply", 14)
+        if type(item) is not int and type(item) is not float:
+            to_number(item, "$multiply", 14)
         product = combine(operator.mul, product, item)
     return product
 

@@ -2,6 +2,9 @@
 
 A plan costs as much as running the stages over some hundred documents, and each new value needs a new plan. There are
 no statistics of the values at a path, and counting a hundred entries costs little beside either way.
+
+A plan that is kept runs faster than the stages over some dozen documents. Whether a pipeline will come again is the ski
+rental problem: the stages run until its runs together have read as many documents as a plan costs.
 """
 
 from __future__ import annotations
@@ -21,6 +24,7 @@ if TYPE_CHECKING:
 GROUPED_COST = 4  # the scan itself groups it
 DECODED_COST = 20
 SLOW_COST = 50  # it is converted from a row, or unwound or joined
+KEPT_PLAN_RUNS = 5  # runs of a kept plan that take as long as its first
 
 
 class TooManyDocuments(Exception):
@@ -34,21 +38,21 @@ def too_many(documents: Documents, cost: int = DECODED_COST) -> int:
 
 def path_to_few(
     documents: Documents, access: AccessPath, filter_: Filter, limit: int, bound: int, *, in_key_order: bool
-) -> AccessPath | None:
-    """Returns an access path that reads fewer than `bound` documents, if `access` does; None: a plan is better.
-    `limit`: the first so many matches are enough; 0: all are needed. `in_key_order`: the order of the documents decides
-    ties, which a plan decides by the row key."""
+) -> tuple[AccessPath | None, int]:
+    """Returns an access path that reads fewer than `bound` documents, if `access` does, and the entries that were
+    counted; None: a plan is better. `limit`: the first so many matches are enough; 0: all are needed. `in_key_order`:
+    the order of the documents decides ties, which a plan decides by the row key."""
     is_narrow = bool(access.parts) or (access.planned is not None and not access.planned.is_everything)
     if 0 < limit < bound and (is_narrow or filter_.tree == TRUE):
-        return access
+        return access, 0
     # On a sharded table each document costs a round trip, which a plan saves.
     if not is_narrow or len(access.ranges) >= bound or documents.table.table.spread_by:
-        return None
+        return None, 0
     if (entries := documents.few_entries(access, bound)) is None:
-        return None
-    if not in_key_order or _is_in_key_order(access):
-        return access
-    return documents.at_keys(sorted(documents.row_keys(access, entries)))
+        return None, 0
+    if in_key_order and not _is_in_key_order(access):
+        access = documents.at_keys(sorted(documents.row_keys(access, entries)))
+    return access, sum(map(len, entries))
 
 
 def _is_in_key_order(access: AccessPath) -> bool:

@@ -56,8 +56,17 @@ class PipelinePlan(Struct):
     mixed: Mixed
 
 
-class _Plans(Bounded[Hashable, "PipelinePlan | None"]):
-    """The key is the table, its versions and the pipeline. None: there is no plan."""
+class _Plans(Bounded[Hashable, Any]):
+    """The key is the table, its versions and the pipeline. None: there is no plan. Without versions, the value is that
+    of read_by_stages()."""
+
+
+def read_by_stages(engine: QueryEngine, table: Table, pipeline: Pipeline, count: int) -> int:
+    """Returns how many documents the earlier runs of a pipeline have read, and adds `count` for this one."""
+    kept, key = engine.shared(_Plans, KEPT_PLANS), (table.id, repr(pipeline))
+    before: int = kept.get(key, 0)
+    kept.put(key, before + count)
+    return before
 
 
 def reach(pipeline: Pipeline) -> Pipeline:
@@ -84,7 +93,7 @@ def run(
     inferred = engine.fields.of(table, rows)
     kept = engine.shared(_Plans, KEPT_PLANS)
     key = table.id, session.identity.role, rows.catalog.version, inferred.version, repr(pipeline)
-    cached = kept.get(key)
+    cached: PipelinePlan | None = kept.get(key)
     if key not in kept or (
         cached is not None
         and any(engine.fields.of(other, rows).version != version for other, version in cached.versions)

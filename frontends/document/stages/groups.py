@@ -36,6 +36,7 @@ class Gatherer:
             if name.startswith("$"):
                 raise fail(40236, f"The field name '{name}' cannot be an operator name")
             self.accumulators.append((name, compile_accumulator(specification, context.variables, context.variables)))
+        self._evaluates = list(enumerate([accumulator.evaluate for _, accumulator in self.accumulators]))
         self._fresh = self.start()
         self.keeps_values = not all(isinstance(state, (Sum, Count, Deviation)) for state in self._fresh)
 
@@ -45,9 +46,10 @@ class Gatherer:
     def add(self, states: list[State], document: Document, scope: Variables | None = None) -> None:
         """`scope`: the document's, if the caller has it."""
         scope = scope or self.context.scope(document)
-        for (_, accumulator), state in zip(self.accumulators, states, strict=True):
-            if not isinstance(state, First) or not state.is_set:  # it may fail for later documents
-                state.add(accumulator.evaluate(document, scope))
+        for position, evaluate in self._evaluates:
+            state = states[position]
+            if type(state) is not First or not state.is_set:  # it may fail for later documents
+                state.add(evaluate(document, scope))
 
     def values(self, document: Document, is_first: bool) -> list[object]:
         """What add() would add to each state."""

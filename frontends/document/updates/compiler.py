@@ -188,7 +188,7 @@ class FastUpdate(Update):
             inner = member
         value = self._value
         if self._is_sum:
-            old: Any = inner.get(last)
+            old: Any = inner.get(last, 0)
             if type(old) is not type(value) or (
                 type(old) is int and not (-1 << 31 <= old < 1 << 31 and -1 << 31 <= value < 1 << 31)
             ):  # longs have rules of their own

@@ -31,9 +31,10 @@ class DocumentRows:
     def get(self, core: TransactionCore | None, identity: object, form: int = 1, version: bytes | None = None) -> Any:
         """The document with this _id, in the form of DocumentScan.fetch(); None: there is none. If `core` is None,
         reads the newest commit, and returns STALE if the catalog's version row differs from `version`."""
-    def equal(self, index_number: int, value: object, most: int, version: bytes) -> Any:
-        """The documents that have `value` in a single-part index, as of the newest commit. STALE: there are more than
-        `most`, or the catalog's version row differs from `version`."""
+    def equal(self, index_number: int, value: object, most: int, is_enough: bool, form: int, version: bytes) -> Any:
+        """The documents that have `value` in a single-part index, as of the newest commit; with the `form` COUNT
+        their number. `is_enough`: only the first `most`. STALE: there are more than `most`, or the catalog's version
+        row differs from `version`."""
     def add_entries(
         self, core: TransactionCore, index: DocumentIndex, start: bytes, stop: bytes, limit: int | None = None
     ) -> tuple[int, bytes] | None:

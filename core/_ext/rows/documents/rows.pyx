@@ -134,7 +134,7 @@ cdef class DocumentRows:
             buffer_free(&id)
             buffer_free(&record)
 
-    def equal(self, Py_ssize_t index_number, value, uint32_t most, bytes version not None):
+    def equal(self, Py_ssize_t index_number, value, uint32_t most, bint is_enough, int form, bytes version not None):
         cdef char storage[STACK_BYTES]
         cdef char record_storage[ROW_STACK_BYTES]
         cdef DocumentIndex index = self.indexes[index_number]
@@ -146,7 +146,7 @@ cdef class DocumentRows:
         cdef const char *key
         cdef const char *fields
         cdef uint64_t snapshot = 0
-        cdef uint32_t i
+        cdef uint32_t i, count = 0
         checked(self.engine.check_usable())
         checked(self.engine.open_snapshot(0, &snapshot))
         buffer_init(&id, storage, STACK_BYTES)
@@ -157,10 +157,13 @@ cdef class DocumentRows:
             document_append_bson(value, &id)
             checked(key_append(index.codec.column_array, id.data, id.size, &record))
             start = index.prefix[PREFIX_BYTES:] + PyBytes_FromStringAndSize(record.data, record.size)
-            rows.begin(self.engine, None, snapshot, start, start + b"\xff" * 8, most + 1, False)
+            rows.begin(self.engine, None, snapshot, start, start + b"\xff" * 8, most if is_enough else most + 1, False)
             while row_keys.gather(rows, self.prefix, index.codec):
-                if len(documents) + row_keys.count > most:
+                count += row_keys.count
+                if count > most:
                     return STALE
+                if form == FORM_COUNT:
+                    continue
                 row_keys.prefetch(self.engine)
                 for i in range(row_keys.count):
                     key, key_size = row_keys.bytes.data + row_keys.ends[i], row_keys.ends[i + 1] - row_keys.ends[i]
@@ -169,7 +172,7 @@ cdef class DocumentRows:
                         checked(damaged("an index leads to a document that is not there"))
                     checked(fields_of(record.data, record.size, &fields, &size))
                     documents.append(self.document(key + skipped, key_size - skipped, fields, size, None))
-            return documents
+            return count if form == FORM_COUNT else documents
         finally:
             self.engine.close_snapshot(snapshot)
             buffer_free(&id)

@@ -9,6 +9,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.frontends.document.calls.runner import CollectionRunner
 from phantomdb.frontends.document.planning import plans
 
 Stages = list[dict[str, Any]]
@@ -96,6 +97,32 @@ def test_a_new_value_compiles_no_plan(db: phantomdb.Database, monkeypatch: pytes
     assert len(list(event.aggregate([{"$match": {"who": {"$gt": 11}}}, {"$limit": 4}]))) == 4
     assert len(list(event.aggregate([{"$match": {"kind": 1}}, {"$project": {"who": 1}}]))) == 300
     assert [found["_id"] for found in event.find({"who": 11}).sort("score", -1).limit(2)] == [411, 211]
+
+
+@pytest.mark.parametrize("rest", [MOST, TIES, FIRST], ids=["most", "ties", "first"])
+def test_a_pipeline_that_comes_again_gets_a_plan_once_its_runs_have_cost_as_much(
+    db: phantomdb.Database, rest: Stages
+) -> None:
+    event, pipeline = db.collection("event"), [{"$match": {"who": {"$in": [21, 20]}}}, *rest]  # 6 of 15 documents
+    cursors = [(cursor := event.aggregate(pipeline), "$plan" in cursor.explain()["stages"][0]) for _ in range(5)]
+    assert [is_next_planned for _, is_next_planned in cursors] == [False, False, True, True, True]
+    assert [list(cursor) for cursor, _ in cursors] == [by_plan(event, pipeline)] * 5
+
+
+def test_an_index_serves_a_count_and_the_first_matches(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+    tagged = db.collection("tagged")
+    tagged.create_index("tag")
+    tagged.insert_many([{"_id": n, "tag": ["all", n % 50, float(n % 50)]} for n in range(150)])
+    assert tagged.count_documents({"tag": "all"}) == len(list(tagged.find({"tag": "all"}).limit(200))) == 150
+    with db.transaction() as txn:
+        txn.collection("tagged").delete_one({"_id": 57})
+        assert tagged.count_documents({"tag": 7}, session=txn) == 2
+        txn.rollback()
+    monkeypatch.delattr(CollectionRunner, "read")
+    assert [tagged.count_documents({"tag": tag}) for tag in (7, 50, "none", True)] == [3, 0, 0, 0]
+    assert tagged.count_documents({"tag": 7}, skip=1, limit=5) == 2
+    assert tagged.find_one({"tag": "all"}, ["_id"]) == {"_id": 0}
+    assert [found["_id"] for found in tagged.find({"tag": 7}).limit(2)] == [7, 57]
 
 
 def test_find_breaks_ties_as_its_plan_does(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
