@@ -181,7 +181,8 @@ def _define_with_work(session: SessionState, rows: RowTransaction, change: Chang
             cover_validated(rows.space, *id_range(table))
     own = {item.id for item in session.temporary.inside(change.catalog)}
     groups = session.engine.group_work()
-    change, later = row_work.put_off_builds(rows, change, own, groups)
+    is_atomic = session.defines_exclusively  # a build after the commit may fail when all else stands
+    change, later = row_work.put_off_builds(rows, change, rows.catalog.objects if is_atomic else own, groups)
     for item in change.work:
         if isinstance(item, MoveRows) and groups is not None and item.table not in own:
             from phantomdb.core.tables.sharding import put_off_move

@@ -31,6 +31,7 @@ _DEFAULT_STYLES = {
     "extra_float_digits": "",
 }
 _NO_CHANNELS: frozenset[str] = frozenset()
+IN_MIGRATION = "phantomdb.in_migration"  # see SessionState.defines_exclusively
 EXTRA_CHECKS = frozenset(("shadowed_variables", "strict_multi_assignment", "too_many_rows"))
 
 

@@ -27,7 +27,14 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import ReadOnlyTransaction
 from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
-from phantomdb.core.query.sessions.settings import Notices, Scope, Settings, SettingsSnapshot, plpgsql_options
+from phantomdb.core.query.sessions.settings import (
+    IN_MIGRATION,
+    Notices,
+    Scope,
+    Settings,
+    SettingsSnapshot,
+    plpgsql_options,
+)
 from phantomdb.core.query.sessions.transaction_state import TransactionState
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
@@ -270,6 +277,12 @@ class SessionState(SessionFields):
         return self.configuration
 
     # ---------------------------------------------------------------- the transaction
+
+    @property
+    def defines_exclusively(self) -> bool:
+        """Whether the running definition is a migration's: it stops optimistic writers too, and builds its indexes
+        before the commit."""
+        return self.settings.values.get(IN_MIGRATION) == "on" and not self.defines_concurrently
 
     @property
     def in_transaction(self) -> bool:

@@ -112,6 +112,13 @@ def lock_for_definition(session: SessionState, rows: RowTransaction, locks: Sequ
     ):
         has_waited = [holder.outwait(*lock) for lock in locks if session.defines_concurrently]
         has_waited += [holder.lock(*lock) for lock in locks]
+        if session.defines_exclusively:  # or a backfill would miss the rows that come before the commit
+            range_count = len(holder.ranges or ())
+            for (kind, number), mode in locks:
+                table = kind == "relation" and isinstance(number, int) and rows.catalog.get(number)
+                if isinstance(table, Table) and mode >= Mode.SHARE:
+                    _stop_writers(session, rows, table.id)
+            has_waited.append(len(holder.ranges or ()) > range_count)  # a writer may have come since the snapshot
         rows.after_lock(any(has_waited))
     else:
         holder.lock_at_commit(locks)
