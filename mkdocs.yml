@@ -75,6 +75,7 @@ nav:
       - guides/analytics.md
       - guides/import-export.md
       - guides/app.md
+      - guides/migrations.md
       - guides/python-in-sql.md
       - guides/sqlalchemy.md
       - guides/postgresql.md

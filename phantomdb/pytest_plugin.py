@@ -47,11 +47,16 @@ def phantomdb_seed() -> Iterator[Database]:
 
 @pytest.fixture
 def phantomdb_db(phantomdb_seed: AnyDatabase) -> Iterator[Database]:
-    """This test's own copy of phantomdb_seed. The other fixtures of a test are ways into the same copy."""
+    """This test's own copy of phantomdb_seed, where the handlers of its App run. The other fixtures of a test are ways
+    into the same copy."""
     given: object = phantomdb_seed
     if not isinstance(given, phantomdb.AnyDatabase):
         pytest.fail(f"the fixture phantomdb_seed must return a database of open() or connect(), not {given!r}", False)
     with phantomdb_seed.copy() as copy:
+        if (app := copy.queries.app) is not None and isinstance(app, phantomdb.App):
+            for handler in app._handlers.values():
+                handler.skip_backlog(copy)  # else a test would get those rows of the seed that are late by chance
+            app.start(copy)
         yield copy
 
 

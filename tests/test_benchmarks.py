@@ -32,6 +32,7 @@ SCRIPTS = sorted(
 OTHER_MODES = [
     "clusters.groups --grow",
     "clusters.large transaction",
+    "clusters.migrations app",
     "clusters.migrations sharding",
     "clusters.scaling --elastic",
     "peers.kv_writes sync",

@@ -157,3 +157,37 @@ def test_the_entry_point_has_the_name_of_its_module() -> None:
     """So `-p` and `pytest_plugins` name the same plug-in as an installation does, and it is loaded once."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     assert project["entry-points"]["pytest11"] == {PLUGIN: PLUGIN}
+
+
+WITH_APP = """
+import threading, phantomdb, pytest
+
+app, seeds, is_over = phantomdb.App(migrations="migrations"), [], threading.Event()
+
+@app.on_change("booking")
+def send_mail(context, change):
+    if context.session.engine in seeds:  # the handler of the seed is late
+        is_over.wait()
+    context.sql("INSERT INTO mail VALUES (?)", change.key)
+
+@pytest.fixture(scope="session")
+def phantomdb_seed():
+    with phantomdb.open(":memory:", app=app) as db:
+        seeds.append(db.queries)
+        db.sql("INSERT INTO booking VALUES (0)")
+        yield db
+        is_over.set()
+
+@pytest.mark.parametrize("number", [1, 2])
+def test_a_booking_sends_one_mail(phantomdb_db, number):
+    phantomdb_db.sql("INSERT INTO booking VALUES (?)", [number])
+    app.wait_for_handlers(phantomdb_db, 120)
+    assert phantomdb_db.sql("TABLE mail").fetchall() == [(number,)]
+"""
+
+
+@pytest.mark.heavy
+def test_a_copy_has_the_schema_of_the_app_and_its_handlers_get_the_changes_of_the_test(tmp_path: Path) -> None:
+    tables = "CREATE TABLE booking (id int PRIMARY KEY); CREATE TABLE mail (id int)"
+    output = pytest_on(tmp_path, {"test_it.py": WITH_APP, "migrations/1.sql": tables})
+    assert "2 passed" in output, output

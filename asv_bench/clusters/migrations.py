@@ -3,11 +3,13 @@
     python -m asv_bench.clusters.migrations bytes [--megabytes 100] [--folder DIR]
     python -m asv_bench.clusters.migrations backup [--megabytes 100] [--folder DIR]
     python -m asv_bench.clusters.migrations sharding [--megabytes 1000] [--command] [--folder DIR]
+    python -m asv_bench.clusters.migrations app [--rows 60000] [--folder DIR]
 
 The first counts the bytes that three nodes send, as `ss` reports them, less what they send in as much time at rest. An
 index has the bytes of its keys and values. The second counts them for a base of scheduled backups. The third shards a
 table of the root while two clients write single rows, by ALTER TABLE or with --command by `cluster shard`. It reports
-their longest wait, and that of some seconds before.
+their longest wait, and that of some seconds before. The fourth reports the same for an App's migration that adds a
+column and fills it: in one server, on three nodes, and sharded.
 """
 
 from __future__ import annotations
@@ -28,6 +30,8 @@ import httpx
 import phantomdb
 from asv_bench.support.clusters import Cluster, started
 from asv_bench.support.options import Parser
+from phantomdb.app.migration_files import Migration
+from phantomdb.app.migrations import migrate
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.interface import AnyDatabase
@@ -41,6 +45,7 @@ CLAUSE = "PARTITION BY HASH (tenant)"
 FILL = f"""INSERT INTO page SELECT n % {TENANTS}, n, n, n, (SELECT string_agg(md5((n * 25 + i)::text), '')
                FROM generate_series(1, {ROW_BYTES // 32}) i) FROM generate_series(?, ?) n"""
 WRITE = "UPDATE page SET n = n + 1 WHERE tenant = ? AND id = ?"
+BACKFILL = "ALTER TABLE page ADD code text; UPDATE page SET code = upper(body)"
 STATEMENTS = [
     "SELECT count(*) FROM page WHERE n < 0",
     "ALTER TABLE page ADD CHECK (n >= 0)",
@@ -162,9 +167,26 @@ def time_writers(folder: Path, rows: int, *, is_command: bool) -> None:
         print(f"| {size} | {work_s:.1f} s | {len(times)} | {max(times):.2f} s | {max(usual):.2f} s |")
 
 
+def time_backfill(folder: Path, rows: int, count: int, *, is_sharded: bool) -> None:
+    with (
+        started(folder, count, is_sharded=is_sharded) as cluster,
+        phantomdb.connect(f"phantomdb://{cluster.leader}") as db,
+    ):
+        db.sql(f"{TABLE} {CLAUSE}")
+        db.sql(f"INSERT INTO page SELECT n % {TENANTS}, n, n, n, md5(n::text) FROM generate_series(0, {rows - 1}) n")
+        _, usual = beside_writers(cluster, rows, partial(time.sleep, SETTLE_S))
+        steps = migrate(db, [Migration(1, Path("1.sql"), BACKFILL)])
+        work_s, times = beside_writers(cluster, rows, partial(list, steps))
+        if db.sql("SELECT count(code), sum(n - id) FROM page").fetchone() != (rows, len(usual) + len(times)):
+            raise RuntimeError("rows or writes are lost")
+        nodes = f"{count}, sharded" if is_sharded else count
+        print(f"| {nodes} | {work_s:.2f} s | {max(times):.2f} s | {max(usual):.2f} s |", flush=True)
+
+
 def main() -> None:
-    parser = Parser(__doc__, tiny="--megabytes 2")
-    parser.add_argument("what", nargs="?", default="bytes", choices=("bytes", "backup", "sharding"))
+    parser = Parser(__doc__, tiny="--megabytes 2 --rows 200")
+    parser.add_argument("what", nargs="?", default="bytes", choices=("bytes", "backup", "sharding", "app"))
+    parser.add_argument("--rows", type=int, default=60_000, help="of the table that an App migrates")
     parser.add_argument("--megabytes", type=int, help="of the table")
     parser.add_argument("--command", action="store_true", help="shard by `cluster shard`")
     parser.add_argument("--folder", help="for the data; the folder of temporary files")
@@ -175,6 +197,10 @@ def main() -> None:
             count_bytes(Path(folder, "nodes"), rows)
         elif options.what == "backup":
             count_backup_bytes(Path(folder, "nodes"), rows)
+        elif options.what == "app":
+            print("| nodes | the migration | the longest write | the longest before |\n|---|---|---|---|")
+            for number, (count, is_sharded) in enumerate([(1, False), (3, False), (3, True)]):
+                time_backfill(Path(folder, str(number)), options.rows, count, is_sharded=is_sharded)
         else:
             time_writers(Path(folder, "nodes"), rows, is_command=options.command)
 

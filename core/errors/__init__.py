@@ -151,6 +151,11 @@ class ConsumerLost(FeedLost):
     advice = "the changes after the consumer's position are gone; drop it, subscribe again, and read its tables"
 
 
+class MigrationFailed(PhantomError):
+    code = "migration_failed"
+    advice = "a migration of the App has failed, or its files contradict what has run; the message names the file"
+
+
 class NotLeader(PhantomError):
     """Another node of the cluster must take this call; nothing was done. Clients redirect automatically."""
 

@@ -4,4 +4,5 @@ docs/guides/app.md is the manual.
 app.py        the decorators, and how an App is installed in a database and started
 asgi.py       its GraphQL endpoint in another web application; remote.py, if the database is in another process
 delivery.py   the handlers of on_change()
+migrations.py applies the files that migration_files.py reads
 """

@@ -1,25 +1,32 @@
 """The App, and its life in a database.
 
     install(engine)      functions, fields and limits     in each process that runs statements, workers included
-    running(database)    install(), and `services`        in a program's open(), and in a server or node itself
+    prepare(database)    migrations, then consumers       before the first request, in each process that has running()
+    running(database)    the handlers                     in a program's open(), and in a server or node itself
 
-A node reopens its database when it joins a cluster or gets a copy, and then does both again.
+A node reopens its database when it joins a cluster or gets a copy, and then does all three again.
 """
 
 from __future__ import annotations
 
+import os
 import re
+import sys
+import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import cached_property
+from pathlib import Path
 from typing import TYPE_CHECKING, Literal, TypeVar, overload
 
 from graphql import GraphQLError
 from msgspec.structs import replace
 
 from phantomdb.app.delivery import Handler
+from phantomdb.app.migration_files import Migration, read_folder
+from phantomdb.app.migrations import migrate, pending
 from phantomdb.core.database import Database
-from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors import InvalidArgument, MigrationFailed
 from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.python_functions.registered import PythonFunction, described_function
 from phantomdb.core.python_functions.registration import set_functions
@@ -44,28 +51,39 @@ if TYPE_CHECKING:
     from phantomdb.interface import AnyDatabase
 
 F = TypeVar("F", bound=Callable[..., object])
-BackgroundWork = Callable[[Database], AbstractContextManager[object]]
 
 
 class App:
     """A program's functions, queries, mutations and login, which run inside the database (docs/guides/app.md). Give it
     to open(app=) or `phantomdb serve --app`.
 
-    `limits` hold for each GraphQL request. `version` is what nodes compare; by default a digest of the code. A
-    decorator raises InvalidDefinition or InvalidArgument for what it cannot honour, and returns its function as it is.
+    `migrations` is a folder of numbered .sql and .py files, relative to the calling module: what is pending is applied
+    before the App starts (docs/guides/migrations.md). `limits` hold for each GraphQL request. `version` is what nodes
+    compare; by default a digest of the code. A decorator raises InvalidDefinition or InvalidArgument for what it cannot
+    honour, and returns its function as it is.
     """
 
-    def __init__(self, *, limits: Limits | None = None, version: str | None = None) -> None:
+    def __init__(
+        self,
+        *,
+        migrations: str | os.PathLike[str] | None = None,
+        limits: Limits | None = None,
+        version: str | None = None,
+    ) -> None:
+        untyped: object = migrations  # programs need not be typed
+        if not isinstance(untyped, str | os.PathLike | None) or untyped == "":
+            raise InvalidArgument(f"migrations must be the path of a folder, not {migrations!r}")
         if not isinstance(limits, Limits | None):
             raise InvalidArgument(f"limits must be a phantomdb.Limits, not {limits!r}")
         if version is not None and not _is_line(version):
             raise InvalidArgument(f"version must be a line of text, not {version!r}")
         self._limits, self._version = limits, version
+        caller = sys._getframe(1).f_globals.get("__file__", "")  # servers and tests start in other folders
+        self._folder = None if migrations is None else (Path(caller).parent / migrations).absolute()
         self._functions: dict[str, PythonFunction] = {}
         self._resolvers: dict[tuple[str, str, str], Resolver] = {}
         self._operations: list[str] = []
-        self._services: list[BackgroundWork] = []
-        self._consumers: set[str] = set()
+        self._handlers: dict[str, Handler] = {}
         self._code: list[object] = []  # all that the version covers
         self._is_in_use = False
         self.login: LoginHook | None = None
@@ -159,9 +177,9 @@ class App:
 
         def register(function: F) -> F:
             handler = Handler(function, name or getattr(function, "__name__", ""), tables, retries, pause_s, database)
-            self._require_new(handler.name in self._consumers, handler.name)
-            self._add_service(handler.running, function, handler.name, tables, retries, pause_s, database)
-            self._consumers.add(handler.name)
+            self._require_new(handler.name in self._handlers, handler.name)
+            self._note(function, handler.name, tables, retries, pause_s, database)
+            self._handlers[handler.name] = handler
             return function
 
         return register
@@ -190,12 +208,6 @@ class App:
 
         return register
 
-    def _add_service(self, service: BackgroundWork, *code: object) -> None:
-        """Adds background work. Its context is entered with the database by running(): on every node, and in every
-        program that has the App, so work that is to be done once needs a lock. `code`: what the version is to cover."""
-        self._note(*code)
-        self._services.append(service)
-
     def _require_new(self, is_taken: bool, name: str) -> None:
         if is_taken:
             raise InvalidDefinition(f"the App has {name} already; remove or rename one of the two")
@@ -208,10 +220,16 @@ class App:
     # ---------------------------------------------------------------- in a database
 
     @cached_property
+    def _migrations(self) -> list[Migration]:
+        """Read once, like the code: a release may replace the files under a running server."""
+        return [] if self._folder is None else read_folder(self._folder)
+
+    @cached_property
     def version(self) -> str:
         """What nodes compare. From its first use on, nothing more can be registered."""
         self._is_in_use = True
-        return self._version or version_of(repr(self._limits), *self._code)
+        digests = [migration.digest for migration in self._migrations]
+        return self._version or version_of(repr(self._limits), *self._code, *digests)
 
     def install(self, engine: QueryEngine) -> None:
         """Gives a database the functions, fields and limits. Raises InvalidArgument if it has another App."""
@@ -230,22 +248,48 @@ class App:
         for text in self._operations:
             graphql.stored.add(text)
 
+    def prepare(self, database: Database) -> None:
+        """Installs the App, applies its pending migrations, and creates the consumers of its handlers. Raises
+        MigrationFailed."""
+        self.install(database.queries)
+        if database.options.read_only:
+            if self._migrations and (left := pending(database, self._migrations)):
+                raise MigrationFailed(f"{left[0].name} is pending, and the database is opened read-only")
+            return
+        since = database.timestamp  # other nodes go on writing, and a backfill has not seen what comes after it
+        if self._migrations:
+            list(migrate(database, self._migrations))
+        for handler in self._handlers.values():
+            handler.prepare(database, since if self._migrations else 0)
+
     @contextmanager
     def running(self, database: Database) -> Iterator[None]:
-        """Installs the App, and runs its background work for the time of the block."""
-        self.install(database.queries)
+        """Runs the handlers of a prepared App for the time of the block."""
         with ExitStack() as stack:
-            for service in self._services:
-                stack.enter_context(service(database))
+            for handler in self._handlers.values():
+                stack.enter_context(handler.running(database))
             yield
 
     def start(self, database: Database) -> None:
-        """running(), until the database is closed."""
-        self.install(database.queries)
-        if self._services:  # else nothing is to keep a forgotten database from the garbage collector
+        """prepare(), and then running() until the database is closed."""
+        self.prepare(database)
+        if self._handlers:  # else nothing is to keep a forgotten database from the garbage collector
             stack = ExitStack()
             stack.enter_context(self.running(database))
             database.at_close(stack.close)
+
+    def wait_for_handlers(self, database: Database, timeout_s: float = 10.0) -> None:
+        """For tests: returns once the handlers are done with all changes, also with those that they have made
+        themselves. Raises TimeoutError."""
+        deadline = time.monotonic() + timeout_s
+        while True:
+            timestamp = database.timestamp
+            for handler in self._handlers.values():
+                handler.wait(database, deadline)
+            if database.timestamp == timestamp:
+                return
+            if time.monotonic() > deadline:
+                raise TimeoutError("a handler or another writer keeps changing the database")
 
     def asgi(self, database: AnyDatabase | AsyncDatabase, options: ServerOptions | None = None) -> ASGIApp:
         """The GraphQL endpoint, with subscriptions and the login hook, to mount in FastAPI, Django or the like. An open
@@ -261,7 +305,7 @@ class App:
         given = database.embedded if isinstance(database, OpenedDatabase) else database
         options = options or ServerOptions()
         if isinstance(given, DatabaseMethods):
-            has_code = bool(self._functions or self._resolvers or self._services)
+            has_code = bool(self._functions or self._resolvers or self._handlers or self._migrations)
             return Endpoint(RemoteService(self, given, options, has_code=has_code))
         if not isinstance(given, Database):
             raise TypeError(f"asgi() takes a database from open() or connect(), not a {type(given).__name__}")

@@ -2,7 +2,8 @@
 
 Each handler has a consumer, and a thread in each process that runs the App. The thread that delivers is the one that
 holds the consumer's advisory lock, and in a cluster it is on the leader. It gives one change at a time to the handler,
-each in its own transaction. The last one of a commit also acknowledges that commit.
+each in its own transaction. The last one of a commit also acknowledges that commit. The commits of the App's
+migrations are only acknowledged.
 """
 
 from __future__ import annotations
@@ -20,7 +21,8 @@ from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
+from phantomdb.app.migrations import is_migration
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Table
 from phantomdb.core.consumers import positions
 from phantomdb.core.errors import DatabaseClosed, FeedLost, InvalidArgument, PhantomError
 from phantomdb.core.errors.statements import InvalidDefinition, QueryError, UndefinedDatabase, UndefinedTable
@@ -29,14 +31,17 @@ from phantomdb.core.tables.changes import RowBatch, RowChange, converted
 from phantomdb.core.values.json_outputs import encode, interoperable, json_rows
 from phantomdb.core.values.outputs import Form, python_rows, stored_rows
 from phantomdb.protocol.errors import ConnectionLost, Overloaded, TransactionLost
+from phantomdb.server.apps import FAILOVER_ERRORS
 
 if TYPE_CHECKING:
     from phantomdb.core.consumers.batches import ConsumerBatch
+    from phantomdb.core.consumers.stream import ConsumerStream
     from phantomdb.core.database import Database
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.methods import ProgramSession
 
 POLL_S = 0.25  # between looks at the lock, the leadership and the end
+LOOK_S = 0.002  # between two looks whether a handler is done
 PAUSE_S_MAX = 60.0  # between two attempts
 MIGRATION_S = 5.0  # after the start, a table that is still missing is worth a warning: its name may be mistyped
 STOP_S = 10.0  # how long the end waits for a running handler
@@ -51,7 +56,9 @@ log = logging.getLogger("phantomdb.app")
 @dataclass(frozen=True)
 class Change:
     """A row before and after the commit at `timestamp`. `old` is None for a new row, and `new` for a deleted one. `key`
-    is None if TRUNCATE or DROP TABLE has removed all rows. Timestamp, table and key together identify the change."""
+    is None if TRUNCATE or DROP TABLE has removed all rows. Timestamp, table and key together identify the change.
+    `is_rewrite`: the commit has also changed the table's name, its primary key or the type of a column, after which old
+    rows come again."""
 
     timestamp: int
     table: str
@@ -59,6 +66,7 @@ class Change:
     old: Row | None
     new: Row | None
     _stored: RowChange | None = field(default=None, repr=False, compare=False)  # a program's own change has none
+    is_rewrite: bool = field(default=False, kw_only=True)
 
     @property
     def json(self) -> bytes:
@@ -68,7 +76,8 @@ class Change:
         else:
             change = _in_form(self._stored, partial(json_rows, for_javascript=True))
             key, old, new = interoperable(change.key), change.values(change.old), change.values(change.new)
-        return encode({"timestamp": str(self.timestamp), "table": self.table, "key": key, "old": old, "new": new})
+        fields = {"timestamp": str(self.timestamp), "table": self.table, "key": key, "old": old, "new": new}
+        return encode(fields | {"is_rewrite": True} if self.is_rewrite else fields)
 
 
 def _in_form(stored: RowChange, form: Form) -> RowChange:
@@ -103,23 +112,48 @@ class Handler:
         except TypeError:
             raise InvalidDefinition(f"{self.name} must take a context and a change") from None
 
+    def prepare(self, database: Database, since: int) -> None:
+        """Creates the consumer, at any node: the first one of a release takes requests long before the leader has the
+        handler. A node gets the errors of a failover; after others the delivery tries again, and logs them."""
+        delivery = _Delivery(self, database)
+        try:
+            with delivery.session() as session:
+                delivery.prepare(session, since)
+        except PhantomError as error:
+            if database.store.replica is not None and isinstance(error, FAILOVER_ERRORS):
+                raise
+
+    def skip_backlog(self, database: Database) -> None:
+        """Moves the consumer, if there is one, past all commits so far."""
+        skip = "SELECT pg_acknowledge(name, $2) FROM pg_consumers WHERE name = $1 AND position < $2"
+        with suppress(UndefinedDatabase), database.session(self.database) as session:
+            session.sql(skip, [self.name, database.timestamp])
+
+    def wait(self, database: Database, deadline: float) -> None:
+        """Returns once the consumer has passed all changes so far. Raises TimeoutError at the monotonic deadline."""
+        with database.session(self.database) as session:
+            with session.changes(self.tables, None, 0, consumer=self.name) as feed:
+                last = max((batch.timestamp for batch in feed if batch.changes), default=0)
+            while session.sql("SELECT position < ? FROM pg_consumers WHERE name = ?", [last, self.name]).scalar():
+                if time.monotonic() > deadline:
+                    raise TimeoutError(f"the handler {self.name} is not done; the log phantomdb.app has its failures")
+                time.sleep(LOOK_S)
+
     @contextmanager
     def running(self, database: Database) -> Iterator[None]:
-        """Delivers for the time of the block. A database that can write has the consumer before the block begins."""
+        """Delivers for the time of the block."""
         if database.options.read_only:
             yield
             return
         delivery = _Delivery(self, database)
-        with suppress(PhantomError):  # the thread tries again, and logs it
-            if delivery.is_at_leader:
-                with delivery.session() as session:
-                    delivery.prepare(session, 0)
+        with suppress(PhantomError), delivery.session():  # notes when a missing database was still missing
+            pass
         thread = threading.Thread(target=delivery.loop, name=f"phantomdb-on-change-{self.name}", daemon=True)
         thread.start()
         try:
             yield
         finally:
-            delivery.is_stopped.set()
+            delivery.stop()
             if thread is not threading.current_thread():
                 thread.join(STOP_S)
 
@@ -147,9 +181,16 @@ class _Delivery:
     def __init__(self, handler: Handler, database: Database) -> None:
         self._handler, self._database, self._store = handler, database, database.store
         self._lock = int.from_bytes(blake2b(handler.name.encode(), digest_size=8).digest(), "big", signed=True)
-        self._term, self._was_prepared = self._store.term, False
+        self._term = self._store.term
+        self._batches: ConsumerStream[Result] | None = None
         self._absent_ts = 0  # the handler's database did not exist yet at this timestamp
         self.is_stopped = threading.Event()
+
+    def stop(self) -> None:
+        """Also ends the wait for a batch, which each test with a copy would else sit out."""
+        self.is_stopped.set()
+        if (batches := self._batches) is not None:
+            batches.close()
 
     @property
     def is_at_leader(self) -> bool:
@@ -184,7 +225,7 @@ class _Delivery:
             session.run_statement(partial(create, since=since or None))
         except FeedLost:
             session.run_statement(create)
-        self._was_prepared, self._absent_ts = True, 0
+        self._absent_ts = 0
 
     def loop(self) -> None:
         logged, began_s = (0, ""), time.monotonic()
@@ -217,21 +258,20 @@ class _Delivery:
         while not session.sql("SELECT pg_try_advisory_lock(?)", [self._lock]).scalar():
             if self.is_stopped.wait(POLL_S) or self._is_over:
                 return
-        # A node that has just begun to lead may have taken writes before this thread has noticed.
-        self.prepare(session, 0 if self._was_prepared else self._term.first_ts)
+        self.prepare(session, 0)
         name, tables = self._handler.name, self._handler.tables
         if others := session.run_statement(partial(positions.unfollow_others, session, name=name, tables=tables)):
             log.warning("the handler %s no longer follows %s, whose changes it now skips", name, ", ".join(others))
         with session.changes(tables, consumer=name) as batches:
-            batches._form = stored_rows
+            batches._form, self._batches = stored_rows, batches
             while not self._is_over and not batches.is_closed:
                 if (batch := batches.next(POLL_S)) is None:
                     continue
-                for count, change in enumerate(batch.changes, 1):
-                    described = _described(session, batch, change)
-                    self._deliver(session, described, batch if count == len(batch.changes) else None)
-                if not batch.changes:
+                if not batch.changes or is_migration(session, batch.timestamp):
                     batch.ack()
+                    continue
+                for count, change in enumerate(_described(session, batch), 1):
+                    self._deliver(session, change, batch if count == len(batch.changes) else None)
 
     def _deliver(self, session: ProgramSession, change: Change, ended: ConsumerBatch[Result] | None) -> None:
         """Returns once the handler has committed, or its failure is recorded. `ended` is acknowledged with that."""
@@ -279,11 +319,21 @@ class _Delivery:
             session.settings.restore(settings)  # the role or the tenant of one change must not serve the next
 
 
-def _described(session: ProgramSession, batch: ConsumerBatch[Result], change: RowChange) -> Change:
-    catalog = session.engine.tables.catalogs.as_of(batch.timestamp - (change.key is None))
-    if catalog.get(change.table.schema) is None:  # this commit has created it
-        catalog = session.engine.tables.catalogs.as_of(batch.timestamp)
-    schema = catalog.schema_by_id(change.table.schema).name
-    table = change.table.name if schema == DEFAULT_SCHEMA else f"{schema}.{change.table.name}"
-    shown = _in_form(change, python_rows)
-    return Change(batch.timestamp, table, shown.key, shown.values(shown.old), shown.values(shown.new), change)
+def _described(session: ProgramSession, batch: ConsumerBatch[Result]) -> Iterator[Change]:
+    before, after = map(session.engine.tables.catalogs.as_of, (batch.timestamp - 1, batch.timestamp))
+    for change in batch.changes:
+        table, shown = change.table, _in_form(change, python_rows)
+        is_emptied = change.key is None and before.get(table.schema) is not None  # else this commit has created it
+        schema = (before if is_emptied else after).schema_by_id(table.schema).name
+        name = table.name if schema == DEFAULT_SCHEMA else f"{schema}.{table.name}"
+        old, new = shown.values(shown.old), shown.values(shown.new)
+        is_rewrite = _is_rewritten(before.get(table.id), after.get(table.id))
+        yield Change(batch.timestamp, name, shown.key, old, new, change, is_rewrite=is_rewrite)
+
+
+def _is_rewritten(old: object, new: object) -> bool:
+    if old is new or not (isinstance(old, Table) and isinstance(new, Table)):
+        return False
+    types = {column.id: column.type for column in old.columns}
+    is_retyped = any(types.get(column.id, column.type) != column.type for column in new.columns)
+    return is_retyped or (old.schema, old.name, old.primary_key) != (new.schema, new.name, new.primary_key)

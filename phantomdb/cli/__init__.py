@@ -10,6 +10,8 @@
     phantomdb backups PLACE       what `serve --backup-to PLACE` has saved; backups verify PLACE proves it
 
     phantomdb serve DIR           the database over HTTP
+    phantomdb new DIR             a project with an App, its schema and a test
+    phantomdb migrate DIR|URL --app MODULE:NAME    an App's pending migrations
     phantomdb keys add|list|remove DIR    who may use it over the network
     phantomdb cluster status|remove|transfer URL    the nodes of a cluster
 

@@ -12,10 +12,24 @@ import phantomdb
 from phantomdb.cli.cluster import nodes
 from phantomdb.cli.declared import AllHelp, BriefCommand, with_options
 from phantomdb.cli.graphql import commands as graphql_commands
+from phantomdb.cli.migrate import migrate
 from phantomdb.core.options import Options
 from phantomdb.server.options import ServerOptions
 
-EVERYDAY = ("shell", "run", "serve", "import", "export", "copy", "backup", "restore", "keys", "cluster")
+EVERYDAY = (
+    "new",
+    "shell",
+    "run",
+    "serve",
+    "migrate",
+    "import",
+    "export",
+    "copy",
+    "backup",
+    "restore",
+    "keys",
+    "cluster",
+)
 
 
 class EverydayFirst(typer.core.TyperGroup):
@@ -600,6 +614,7 @@ def access(
     show(target, role, user_schema or (), user_route or (), as_json=as_json)
 
 
+app.command()(migrate)
 keys = typer.Typer(help="Who may use a database over the network.", no_args_is_help=True)
 app.add_typer(keys, name="keys")
 app.add_typer(nodes, name="cluster")

@@ -3,18 +3,26 @@ travels over a connection."""
 
 from __future__ import annotations
 
+import logging
 import os
 import sys
-from contextlib import AbstractContextManager
+import threading
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
 from importlib import import_module
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors import CommitUnknown, GroupUnavailable, InvalidArgument, NotLeader, RetryableConflict
 from phantomdb.core.query.engine import Application
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
+    from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.users.identity import LoginHook
+
+FAILOVER_ERRORS = NotLeader, CommitUnknown, GroupUnavailable, RetryableConflict
+RETRY_S = 0.05  # between two attempts to prepare the App, while the cluster has no leader
+log = logging.getLogger("phantomdb.app")
 
 
 @runtime_checkable
@@ -23,7 +31,54 @@ class ServedApp(Application, Protocol):
 
     login: LoginHook | None
 
+    def prepare(self, database: Database) -> None: ...
     def running(self, database: Database) -> AbstractContextManager[None]: ...
+
+
+@contextmanager
+def started_app(app: ServedApp, host: DatabaseHost, database: Database) -> Iterator[None]:
+    """Prepares the App before any client's statement, and runs it for the time of the block.
+
+    A node needs a leader for that, and an election may need the node's ports. So there a thread prepares, while the
+    host holds its clients back. A migration that fails ends the server either way."""
+    if (member := host.member) is None:
+        app.prepare(database)
+        with app.running(database):
+            yield
+        return
+    is_stopped, is_prepared = threading.Event(), threading.Event()
+
+    def prepare() -> None:
+        while not is_stopped.is_set():
+            try:
+                member.require()
+                app.prepare(database)
+            except FAILOVER_ERRORS as error:
+                log.debug("the App waits for the cluster: %s", error)
+                is_stopped.wait(RETRY_S)
+            else:
+                is_prepared.set()
+                return
+
+    def run() -> None:
+        try:
+            prepare()
+            if not is_stopped.is_set():
+                with app.running(database):
+                    is_stopped.wait()
+        except BaseException as error:  # noqa: BLE001 - else the node would hold its clients back for ever
+            if not is_stopped.is_set():
+                host.fail(error)
+
+    host.app_is_prepared = is_prepared
+    thread = threading.Thread(target=run, name="phantomdb-app", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        is_stopped.set()
+        if is_prepared.is_set():  # else the database's end interrupts the migration
+            thread.join()
 
 
 def login_hook_of(database: Database) -> LoginHook | None:

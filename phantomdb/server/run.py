@@ -20,7 +20,7 @@ from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.server import keys, logs
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.admission.local import can_identify_users
-from phantomdb.server.apps import load_app
+from phantomdb.server.apps import load_app, started_app
 from phantomdb.server.callers import is_loopback, tokens_of
 from phantomdb.server.certificates import renewing, tls_context
 from phantomdb.server.cluster.database_host import Addresses, DatabaseHost
@@ -171,6 +171,8 @@ def serve(
                 supervisor = None if supervise is None else life.enter_context(closing(supervise()))
                 if join is None and not moves:
                     require_own_place(database.store, options)
+                if own_app is not None:
+                    life.enter_context(started_app(own_app, database_host, database))
                 ending.is_serving = True
                 if options.warm_up:
                     start_duckdb(database)
@@ -194,8 +196,6 @@ def serve(
                 copies = {name: life.enter_context(one.dup()) for name, one in others.items()}
                 app = application(database, None, copies, tls, database_host, admission)
                 life.callback(app.state.lifetime.close)  # also if the server never starts
-                if own_app is not None:
-                    life.enter_context(own_app.running(database))
                 if supervisor is None:
                     server = Server(http_config(app, admission, tls), ending, database_host.leave)
                 else:

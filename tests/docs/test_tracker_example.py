@@ -61,7 +61,6 @@ def close(url: str, number: int, cookie: str = "session=ada-secret") -> Any:
 
 def use_the_tracker(db: Any, url: str, halfway: Callable[[], object] | None = None) -> None:
     """Ada closes her issues, four at a time. `halfway` is a fault, after which a request may have to be sent again."""
-    db.sql((FOLDER / "schema.sql").read_text("utf-8"))
     assert [close(url, 1, "session=wrong"), close(url, 2)] == ["unauthorized", "not_yours"]
     assert close(url, 1) == {"stillOpen": 0, "issue": {"state": "closed", "comment": [{"body": "Closed: fixed"}]}}
     assert close(url, 1) == "closed"

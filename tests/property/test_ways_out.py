@@ -74,6 +74,7 @@ def site() -> Iterator[SimpleNamespace]:
             plural = "" if base.endswith("[]") else "[]"
             db.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, v {name}, many {base}{plural}{collate}{collation})")
         db.create_function("note", lambda value: passed.append(value))
+        app.prepare(db)
         server = NodeServer(db, [listener])
         server.start()
         address = f"phantomdb://127.0.0.1:{listener.getsockname()[1]}/main"

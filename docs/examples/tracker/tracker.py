@@ -13,7 +13,7 @@ from starlette.requests import HTTPConnection
 import phantomdb
 from phantomdb import Change, Context, Identity, Row
 
-app = phantomdb.App()
+app = phantomdb.App(migrations="migrations/")
 log = logging.getLogger("tracker")
 
 Issue = Annotated[Row, "issue"]

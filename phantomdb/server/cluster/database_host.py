@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.member import Member
 
 JOIN_TIMEOUT_S = 60.0  # for a leader to accept a new node
+APP_WAIT_S = 2.0  # how long a client waits for a node's App before it is sent to the others
 ZONE_MAX = 63
 log = logging.getLogger("phantomdb.server")
 
@@ -242,6 +243,8 @@ class DatabaseHost(ServedDatabase, Host):
         if self._held_until:
             time.sleep(max(0.0, self._held_until - time.monotonic()))
             self._held_until = 0.0
+        if not (self.app_is_prepared.is_set() or self.app_is_prepared.wait(APP_WAIT_S)):
+            raise NotLeader("this node's App has not started yet: it waits for a leader, or for its migrations")
         if self.failure is not None:
             raise NotLeader("this server is ending; its log says why")
 
@@ -269,7 +272,7 @@ class DatabaseHost(ServedDatabase, Host):
 
     @property
     def is_holding_back(self) -> bool:
-        return bool(self._held_until) or self.failure is not None
+        return bool(self._held_until) or not self.app_is_prepared.is_set() or self.failure is not None
 
     def is_node(self, what: str, arguments: tuple[Any, ...]) -> bool:
         """A server that stands alone knows no cluster, and believes a node that has one of its keys."""

@@ -357,6 +357,7 @@ class Member(MemberView):
     def is_sound(self) -> bool:
         health = self.health
         is_unable = health.fault is not None and (health.is_stuck or health.takes_no_newcomers)
+        is_unable |= not self._served.app_is_prepared.is_set()
         return not (self.identity.differs or self.node.raft.is_recovering or is_unable)
 
     @property

@@ -56,6 +56,8 @@ class ServedDatabase:
         self._is_served = self._is_moving = False  # the condition guards these and `_stop`
         self._stop: Callable[[], object] | None = None
         self.moves = 0
+        self.app_is_prepared = threading.Event()  # see apps.started_app()
+        self.app_is_prepared.set()
         self.work_of_workers: Callable[[], list[Open]] = list  # see Server.open_work()
         self.failure: BaseException | None = None  # the error that ends the server
         self._failed: Callable[[BaseException], object] | None = None

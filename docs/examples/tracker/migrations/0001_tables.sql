@@ -22,8 +22,3 @@ GRANT INSERT (issue_id, body) ON comment TO member;
 GRANT USAGE ON ALL SEQUENCES IN SCHEMA public TO member;
 ALTER TABLE notice ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON notice USING (person = current_setting('request.jwt.claims')::jsonb ->> 'sub');
-
--- For a first try: Ada's cookie is session=ada-secret.
-INSERT INTO person VALUES ('ada'), ('bob');
-INSERT INTO login VALUES (encode(sha256('ada-secret'), 'hex'), 'ada');
-INSERT INTO issue (title, assignee) VALUES ('Login fails', 'ada'), ('Dark mode', 'bob');
