@@ -13,6 +13,7 @@ from phantomdb.cli.cluster import nodes
 from phantomdb.cli.declared import AllHelp, BriefCommand, with_options
 from phantomdb.cli.graphql import commands as graphql_commands
 from phantomdb.cli.migrate import migrate
+from phantomdb.cli.new import new
 from phantomdb.core.options import Options
 from phantomdb.server.options import ServerOptions
 
@@ -614,6 +615,7 @@ def access(
     show(target, role, user_schema or (), user_route or (), as_json=as_json)
 
 
+app.command()(new)
 app.command()(migrate)
 keys = typer.Typer(help="Who may use a database over the network.", no_args_is_help=True)
 app.add_typer(keys, name="keys")
