@@ -15,6 +15,7 @@ import time
 import traceback
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from importlib.abc import ExecutionLoader
 from types import ModuleType
 from typing import TYPE_CHECKING
 
@@ -162,12 +163,25 @@ def _run_sql(session: AnySession, migration: Migration) -> None:
             _fail(migration, line + text.count("\n", 0, position or 0), error)
 
 
+class _Loader(ExecutionLoader):
+    """Imports the text that has the digest. The file, or its cached bytecode, may be another by now."""
+
+    def __init__(self, migration: Migration) -> None:
+        self._migration = migration
+
+    def get_filename(self, fullname: str) -> str:
+        return str(self._migration.path)
+
+    def get_source(self, fullname: str) -> str:
+        return self._migration.text
+
+
 def _run_python(session: AnySession, migration: Migration) -> None:
     module, path = ModuleType(f"migration_{migration.number}"), str(migration.path)
     module.__file__ = path
     sys.modules[module.__name__] = module  # where dataclasses and pydantic look for a class's module
     try:
-        exec(compile(migration.text, path, "exec", dont_inherit=True), vars(module))  # noqa: S102 - the App's own code
+        _Loader(migration).exec_module(module)
         if not callable(function := getattr(module, "migrate", None)):
             raise MigrationFailed(f"{migration.name} needs a function migrate(db)")
         require_finished(function(session), "migrate()")

@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -82,6 +83,11 @@ def command(*arguments: str) -> subprocess.CompletedProcess[str]:
 def refund(server: Server, number: int) -> Any:
     request = {"query": f"mutation {{ refundBooking(id: {number}) }}"}
     return httpx.post(f"{server.http}/graphql", json=request, timeout=PATIENCE_S).json()
+
+
+def is_written(server: Server, number: int) -> bool:
+    request = {"sql": "INSERT INTO other VALUES ($1) ON CONFLICT DO NOTHING", "parameters": [number]}
+    return httpx.post(f"{server.http}/sql", json=request, timeout=PATIENCE_S).is_success
 
 
 def column(db: Any, query: str) -> list[Any]:
@@ -188,8 +194,7 @@ def test_a_rolling_release_loses_its_leader_during_the_migration(start: Start, i
         if is_sharded:
             eventually(lambda: groups_are_whole(last))
         for number, node in enumerate([first, last] * 4):  # whichever node leads the row's group
-            request = {"sql": "INSERT INTO other VALUES ($1) ON CONFLICT DO NOTHING", "parameters": [number]}
-            eventually(lambda: httpx.post(f"{node.http}/sql", json=request, timeout=PATIENCE_S).is_success)  # noqa: B023
+            eventually(partial(is_written, node, number))
         leader.kill()
         Path("hold").unlink()
         eventually(lambda: refund(first, 1) == {"data": {"refundBooking": True}})
