@@ -49,6 +49,10 @@ class Transaction(KeyTransaction, TransactionMethods):
     _host: ThreadSession | None = None  # the thread that has entered its block
     _is_borrower = False  # it has that thread's session
     _guards: list[SavepointGuard] | None = None  # of its open savepoints
+    _session: Session | None = None  # shared by all frontends in this transaction
+    _joined: _Joined | None = None  # this transaction as that session sees it
+    _at_join: Savepoint | None = None  # of that session, if it was made inside a savepoint
+    _has_early_savepoint = False  # one was set before there was a session
 
     def __init__(
         self,
@@ -64,10 +68,6 @@ class Transaction(KeyTransaction, TransactionMethods):
         self._use, self._thread = use, thread  # keeps the database open until the end
         origin = self._origin = None if thread is None else thread()
         self._inherited = None if origin is None else origin.inherited()
-        self._session: Session | None = None  # shared by all frontends in this transaction
-        self._joined: _Joined | None = None  # this transaction as that session sees it
-        self._at_join: Savepoint | None = None  # of that session, if it was made inside a savepoint
-        self._has_early_savepoint = False  # one was set before there was a session
         super().__init__(store, prefix, isolation, age, as_of)
         if as_of:
             self.core.allow_refresh()
@@ -108,7 +108,7 @@ class Transaction(KeyTransaction, TransactionMethods):
             from phantomdb.core.query.sessions.transaction_state import run_after_commit
 
             run_after_commit(calls)
-        if session is not None:
+        if later and session is not None:
             session.build(later)
         self._use = None
         return timestamp
@@ -219,7 +219,7 @@ class Transaction(KeyTransaction, TransactionMethods):
 
     def __del__(self) -> None:
         super().__del__()
-        if "_session" in vars(self):
+        if self._session is not None or self._host is not None:  # the program has dropped it before its end
             self._leave(self._session)
             self._end_block()
 
