@@ -6,12 +6,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.frontends.responses import GraphqlResponse
     from phantomdb.core.query.live.queries import LiveQuery
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.subscription import Subscription
+    from phantomdb.frontends.document.collection import Collection
 
 
 class QueryMethods:

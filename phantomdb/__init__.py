@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from phantomdb.client.mongo import AsyncMongoClient, MongoClient
     from phantomdb.core.database import Database
     from phantomdb.core.errors import PhantomError, RetryableConflict
-    from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.options import Options
     from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.python_functions.context import Context, Row
@@ -34,6 +33,7 @@ if TYPE_CHECKING:
     from phantomdb.core.transactions import Transaction
     from phantomdb.core.types.ranges.values import Multirange, Range
     from phantomdb.core.version import __version__ as __version__
+    from phantomdb.frontends.document.collection import Collection
     from phantomdb.frontends.graphql.limits import Limits
     from phantomdb.interface import AnyDatabase, AnySession, AnyTransaction
     from phantomdb.server.users.identity import Identity
@@ -72,7 +72,7 @@ _MODULES = {
     "App": "app.app",
     "AsyncMongoClient": "client.mongo",
     "Change": "app.delivery",
-    "Collection": "core.frontends.documents",
+    "Collection": "frontends.document.collection",
     "Context": "core.python_functions.context",
     "Database": "core.database",
     "Identity": "server.users.identity",

@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from phantomdb.core.consumers.batches import ConsumerBatch
     from phantomdb.core.database import Database
     from phantomdb.core.files.arguments import DialectArguments
-    from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.frontends.responses import GraphqlResponse
     from phantomdb.core.notifications.messages import Notification
     from phantomdb.core.options.arguments import OptionArguments
@@ -30,6 +29,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.timestamps import AsOf
     from phantomdb.core.storage.transactions import Isolation
     from phantomdb.core.tables.changes import RowBatch
+    from phantomdb.frontends.document.collection import Collection
 
     Parameters = Sequence[object] | Mapping[str, object]
     Path = str | os.PathLike[str]

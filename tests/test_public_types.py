@@ -13,13 +13,10 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.client.awaited.signatures import Signatures
 from phantomdb.core.files.arguments import DialectArguments
 from phantomdb.core.files.detection.source import Dialect
-from phantomdb.core.frontends import documents
 from phantomdb.core.options import Options
 from phantomdb.core.options.arguments import OptionArguments
-from phantomdb.frontends.document import collection, cursor, watching
 
 ROOT = Path(__file__).resolve().parent.parent
 # A line that must be refused ends with the code of mypy's error.
@@ -27,15 +24,8 @@ PROGRAM = """
 from typing import Any, assert_type
 
 import phantomdb
-from phantomdb.core.frontends import documents
 from phantomdb.errors import ConnectionLost, DiskFull, DuplicateKey, EmbeddedOnly, UniqueViolation
 from phantomdb.errors import UniqueViolaton  # attr-defined
-from phantomdb.frontends.document.collection import Collection
-
-
-def implements(ours: Collection) -> documents.Collection:
-    return ours
-
 
 db = phantomdb.open("shop", durability="none", retention_s=5)
 phantomdb.open("shop", durabilty="none")  # call-arg
@@ -58,6 +48,7 @@ db["item"].create_index("a", unique=True, expireAfterSeconds=5)
 stages, keys = [{"$set": {"a": 1}}, {"$unset": "b"}], [("a", 1), ("b", "text")]
 db["item"].update_one({}, stages, hint=keys, collation={"locale": "en"}, comment=1)
 db["item"].update_one({}, {}, collation="en")  # arg-type
+db["item"].delete_one({}, session=db)  # arg-type
 db.load("item", "item.csv", dates="dmy", header=False)
 db.load("item", "item.csv", delimeter=";")  # call-arg
 print(phantomdb.Databse)  # attr-defined
@@ -104,6 +95,7 @@ async def awaited() -> None:
         await db.collection("item").find_one({})
         async with db.collection("item").find({}).sort("a").limit(1) as cursor:
             cursor.limt(1)  # attr-defined
+            cursor.limit("1")  # arg-type
         db.colection("item")  # attr-defined
         db.collection("item").fnd_one({})  # attr-defined
         (await db.sql("SELECT 1")).fetch_all()  # attr-defined
@@ -148,26 +140,6 @@ def test_each_option_is_a_typed_argument_of_open() -> None:
 
 def test_each_option_of_a_file_is_a_typed_argument_of_load() -> None:
     assert "dates" in annotations(Dialect) and annotations(DialectArguments) == annotations(Dialect)
-
-
-def parameters(cls: type) -> dict[str, list[str]]:
-    return {
-        name: list(inspect.signature(method).parameters)
-        for name, method in vars(cls).items()
-        if inspect.isfunction(method) and not name.startswith("_")
-    }
-
-
-@pytest.mark.parametrize("cls", [collection.Collection, cursor.Cursor, cursor.CommandCursor, watching.ChangeStream])
-def test_the_types_of_documents_have_each_method_and_parameter(cls: type) -> None:
-    assert parameters(cls) and parameters(getattr(documents, cls.__name__)) == parameters(cls)
-
-
-def test_each_method_of_a_collection_has_a_signature_for_asyncio() -> None:
-    assert {name for name in vars(Signatures) if name[0] != "_"} == parameters(documents.Collection).keys() - {
-        "find",
-        "watch",
-    }
 
 
 def test_the_types_of_the_package_are_those_of_its_values() -> None:

@@ -22,7 +22,7 @@ SUFFIXES = {".py", ".pyx", ".pxd", ".pyi", ".md"}
 LINE_COLUMNS_MAX = 120
 FILE_LINES_MAX = 900
 FOLDER_MODULES_MAX = 35
-ANY_MAX = 1429  # uses of typing.Any in the product; lower it when they fall, and never raise it
+ANY_MAX = 1389  # uses of typing.Any in the product; lower it when they fall, and never raise it
 PRODUCT_FOLDERS = {"core", "frontends", "cluster", "phantomdb"}
 # By extension, the Python modules that it imports. They stand below it, so they must not load it.
 BELOW_EXTENSIONS = {

@@ -7,7 +7,7 @@ theirs in the same form, as SERVICES of their package, because that is faster to
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, overload
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Function, StoredExpression, Table, Trigger
     from phantomdb.core.context import Configuration
-    from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.plans import plan
     from phantomdb.core.plans.builder import Builder
     from phantomdb.core.values import Type
@@ -74,6 +73,14 @@ class ChangeBinder(Protocol):
         condition: Callable[[Builder, Sequence[plan.Expression]], plan.Expression | None],
     ) -> BoundChange:
         """`types`: of the text's parameters. `condition` makes the WHERE from the columns of the changed relation."""
+
+
+class Collection(Protocol):
+    """What the import and the export of files use of a collection."""
+
+    def find(self) -> Iterable[Mapping[str, object]]: ...
+    def insert_many(self, documents: Iterable[Mapping[str, object]]) -> object: ...
+    def delete_many(self, condition: Mapping[str, object], /) -> object: ...
 
 
 class Validator(Protocol):

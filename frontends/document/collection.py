@@ -12,7 +12,7 @@ import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial, wraps
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, Unpack
 
 from bson import ObjectId
 from pymongo.errors import InvalidOperation
@@ -27,6 +27,7 @@ from phantomdb.core.catalog.kinds.dropping import drop_objects
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.errors.statements import UniqueViolation
+from phantomdb.core.frontends.documents import CollectionHandle
 from phantomdb.core.query.planning.counts import FEW_ROWS, row_count
 from phantomdb.core.support.hints import lead as add_hints
 from phantomdb.frontends.document.calls import bulk, parts
@@ -72,10 +73,19 @@ from phantomdb.frontends.document.watching import ChangeStream
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.frontends.documents import CollationArgument, Hint, IndexKeys, UpdateArgument
+    from phantomdb.core.frontends.documents import (
+        AggregateOptions,
+        CollationArgument,
+        FindOneOptions,
+        FindOptions,
+        Hint,
+        IndexKeys,
+        IndexOptions,
+        Transaction,
+        UpdateArgument,
+    )
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
-    from phantomdb.core.transactions import Transaction
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -127,29 +137,13 @@ def _aggregated(core: Session, aggregation: Aggregation, hint: Hint) -> Iterator
     aggregation.close()
 
 
-class Collection:
+class Collection(CollectionHandle):
     """A collection, as Database.collection() returns it."""
 
     def __init__(self, database: CollectionOwner, name: str) -> None:
         check_name(name)
         self.database, self.name = database, name
         self._runner = CollectionRunner(name, database._core_session)
-
-    @property
-    def full_name(self) -> str:
-        return f"{self.database.name}.{self.name}"
-
-    def __repr__(self) -> str:
-        return f"<phantomdb collection {self.name!r}>"
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, Collection) and (self.database, self.name) == (other.database, other.name)
-
-    def __hash__(self) -> int:
-        return hash(self.name)
-
-    def __bool__(self) -> bool:
-        raise NotImplementedError("a collection has no truth value; compare with None instead")
 
     # ---------------------------------------------------------------- adding
 
@@ -193,7 +187,7 @@ class Collection:
 
     # ---------------------------------------------------------------- finding
 
-    def find(self, *arguments: Any, **named: Any) -> Cursor:
+    def find(self, *arguments: Any, **named: Unpack[FindOptions]) -> Cursor:
         """A cursor. Arguments as in PyMongo: filter, projection, skip, limit, sort, hint, session, ..."""
         return Cursor(self, *arguments, **named)
 
@@ -201,7 +195,7 @@ class Collection:
         """The next batch of a tailable cursor."""
         return read_on(self._runner, query, place, count, wait_s)
 
-    def find_one(self, filter: object = None, *arguments: object, **named: Any) -> Document | None:
+    def find_one(self, filter: object = None, *arguments: object, **named: Unpack[FindOneOptions]) -> Document | None:
         """The first document that matches, or None. A filter that is not a mapping is an _id."""
         wanted = filter if filter is None or isinstance(filter, (dict, Mapping)) else {ID: filter}
         if wanted and not arguments and not named and (fast := self._runner.fast or self._runner.look()):
@@ -303,7 +297,7 @@ class Collection:
         hint: Hint = None,
         collation: CollationArgument = None,
         maxTimeMS: int | None = None,  # noqa: N803
-        **others: object,
+        **others: Unpack[AggregateOptions],
     ) -> CommandCursor:
         """Runs a pipeline. It returns when the first documents are computed, or $out or $merge has written all."""
         refuse_others("aggregate", others)
@@ -649,7 +643,7 @@ class Collection:
     # ---------------------------------------------------------------- indexes
 
     def create_index(
-        self, keys: Any, session: Transaction | None = None, comment: object = None, **options: Any
+        self, keys: Any, session: Transaction | None = None, comment: object = None, **options: Unpack[IndexOptions]
     ) -> str:
         """Creates an index and returns its name. Options: name, unique, sparse, partialFilterExpression,
         expireAfterSeconds, collation, hidden; of a text index also weights, default_language, language_override."""
@@ -726,7 +720,7 @@ class Collection:
         if self._runner.define(session, work) is None:
             raise NamespaceNotFound(f"ns not found {self.full_name}")
 
-    def drop_indexes(self, session: Transaction | None = None, comment: object = None, **others: object) -> None:
+    def drop_indexes(self, /, session: Transaction | None = None, comment: object = None, **others: object) -> None:
         """Drops all indexes except that of _id."""
         with suppress(NamespaceNotFound):
             self.drop_index("*", session, **others)

@@ -36,8 +36,7 @@ from phantomdb.frontends.document.tailing import AWAIT_S, Batch, Tail
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.documents import CollationArgument, Hint
-    from phantomdb.core.transactions import Transaction
+    from phantomdb.core.frontends.documents import CollationArgument, Hint, Transaction
     from phantomdb.frontends.document.calls.runner import CollectionRunner
     from phantomdb.frontends.document.storage.documents import Documents
 

@@ -17,9 +17,8 @@ from phantomdb.frontends.document.stages.compiler import Pipeline
 from phantomdb.frontends.document.watching import ChangeStream
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.documents import CollationArgument
+    from phantomdb.core.frontends.documents import CollationArgument, Transaction
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.transactions import Transaction
     from phantomdb.frontends.document.values import Document, Timestamp
 
 
@@ -59,6 +58,7 @@ class DocumentDatabase:
 
     def create_collection(
         self,
+        /,
         name: str,
         *,
         session: Transaction | None = None,
@@ -79,7 +79,12 @@ class DocumentDatabase:
         return collection
 
     def command(
-        self, command: str | Mapping[str, object], value: object = 1, session: Transaction | None = None, **more: object
+        self,
+        /,
+        command: str | Mapping[str, object],
+        value: object = 1,
+        session: Transaction | None = None,
+        **more: object,
     ) -> Document:
         """Runs one of MongoDB's commands, such as collMod or dbStats. CommandNotSupported lists them."""
         document = {command: value, **more} if isinstance(command, str) else {**command, **more}

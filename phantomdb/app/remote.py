@@ -38,11 +38,11 @@ from phantomdb.server.service import Service
 if TYPE_CHECKING:
     from phantomdb.client.api import DatabaseMethods
     from phantomdb.client.streams import RemoteSubscription
-    from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.frontends.responses import GraphqlResponse
     from phantomdb.core.query.engine import Application
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.session import Session
+    from phantomdb.frontends.document.collection import Collection
     from phantomdb.server.options import ServerOptions
 
 T = TypeVar("T")

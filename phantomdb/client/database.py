@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from sys import _getframe
 from types import TracebackType
-from typing import TYPE_CHECKING, Self, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, cast, overload
 
 from phantomdb.client import api
 from phantomdb.client.api import INSTEAD
@@ -46,7 +46,6 @@ if TYPE_CHECKING:
     from phantomdb.client.documents import RemoteDocuments
     from phantomdb.core.consumers.batches import ConsumerBatch
     from phantomdb.core.database import Database
-    from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.frontends.responses import GraphqlResponse
     from phantomdb.core.notifications.messages import Notification
     from phantomdb.core.options.arguments import OptionArguments
@@ -55,6 +54,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.feed import Batch
     from phantomdb.core.storage.timestamps import AsOf
     from phantomdb.core.tables.changes import RowBatch
+    from phantomdb.frontends.document.collection import Collection
 
 __all__ = ["INSTEAD", "EmbeddedOnly", "RemoteDatabase", "RemoteTransaction", "RetryableConflict", "connect"]
 
@@ -259,7 +259,7 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         """The notifications of these channels from now on, like Database.listen()."""
         return RemoteSubscription(self._pool, NotificationFeed(channels, timeout_s).of(self._source))
 
-    def create_collection(self, name: str, **options: object) -> Collection:
+    def create_collection(self, name: str, **options: Any) -> Collection:
         collection: Collection = self.documents.create_collection(name, **options)
         return collection
 

@@ -1,15 +1,18 @@
 """Collections of a database in another process, with PyMongo's methods, arguments, results and errors.
 
-A method call is sent to the server unchanged. A cursor is built here, so that options can be added to it, and fetches
-its documents when the first one is read. Documents and Collection serve both APIs: their Source decides whether a
-method waits. awaited/documents.py has what differs for asyncio.
+Each method has the signature and the docstring of its definition in frontends/document/, and sends its arguments to the
+server unchanged. A cursor is built here, so that options can be added to it, and fetches its documents when the first
+one is read. Documents and CollectionMethods serve both APIs: their Source decides whether a method waits.
+awaited/documents.py has what differs for asyncio.
 """
 
 from __future__ import annotations
 
+import inspect
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from functools import cache, partial
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast
 
 from bson import ObjectId
 from pymongo import InsertOne
@@ -19,10 +22,14 @@ from phantomdb.client.connection import Connection
 from phantomdb.client.files import call_in_bulk
 from phantomdb.client.pages import Paged
 from phantomdb.client.pool import Pool
-from phantomdb.client.sources import Api, Source
+from phantomdb.client.sources import Api, Method, Operation, Source
 from phantomdb.client.streams import EventFeed, RemoteChangeStream
 from phantomdb.client.upkeep import value_of
+from phantomdb.core.frontends.documents import CollectionHandle
+from phantomdb.core.support.signatures import Unbound, like
+from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import CommandCursor, Cursor
+from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.errors import InvalidIdField
 from phantomdb.frontends.document.storage.names import check_name
 from phantomdb.frontends.document.values import Document, InvalidDocument
@@ -31,10 +38,11 @@ from phantomdb.protocol.errors import NotSendable
 
 if TYPE_CHECKING:
     from phantomdb.protocol.answers import Message
-    from phantomdb.protocol.drivers import Arguments, Keywords
+    from phantomdb.protocol.drivers import Arguments, Keywords, Steps
 
-C = TypeVar("C", bound="Collection")
-Pipeline = Sequence[Mapping[str, Any]]
+C = TypeVar("C", bound="CollectionMethods")
+P = ParamSpec("P")
+T = TypeVar("T")
 _BULK = ("insert_many", "bulk_write")
 # The methods whose first argument, a document or a filter, may have the fields by which the collection is sharded.
 _ROUTED = frozenset(
@@ -121,15 +129,13 @@ def _is_refused_by_table(error: BulkWriteError) -> bool:
     )
 
 
-async def _create(connection: Connection, collection: C, options: Keywords) -> C:
-    await _call(connection, None, "create_collection", (collection.name,), options)
+async def _create(connection: Connection, collection: C, *call: Any) -> C:
+    await _call(connection, *call)
     return collection
 
 
-async def _index_information(
-    connection: Connection, collection: str, arguments: Arguments, named: Keywords
-) -> Document:
-    indexes = await _call(connection, collection, "index_information", arguments, named)
+async def _index_information(connection: Connection, *call: Any) -> Document:
+    indexes = await _call(connection, *call)
     return {name: {**index, "key": list(map(tuple, index["key"]))} for name, index in indexes.items()}
 
 
@@ -140,7 +146,135 @@ async def _find(connection: Connection, collection: str, specification: Keywords
 # -------------------------------------------------------------------- both APIs
 
 
-class Documents(Api, Generic[C]):
+@cache
+def _client_side(definition: Callable[..., object]) -> tuple[int, list[str]]:
+    """The first position of an argument that the client reads, and the names of the parameters from there on."""
+    _, *parameters = inspect.signature(definition).parameters.values()
+    names = [parameter.name for parameter in parameters if parameter.kind is parameter.POSITIONAL_OR_KEYWORD]
+    start = min((names.index(name) for name in ("session", "collation") if name in names), default=sys.maxsize)
+    return start, names[start:]
+
+
+class _Proxy(Api):
+    """A remote proxy of a collection, or of the database of documents."""
+
+    _pool: Pool
+    _target: str | None = None  # the collection's name
+
+    def _source_of(self, session: object) -> Source:
+        """Where a call runs; `session` is a transaction or None."""
+        if session is None:
+            return self._source
+        if not isinstance(session, Api):
+            raise TypeError("session must be a transaction: with db.transaction() as txn: ...(..., session=txn)")
+        return session._source
+
+    def _located(
+        self, definition: Callable[..., object], arguments: Arguments, named: Keywords
+    ) -> tuple[Source, Arguments]:
+        """The Source of a call, and the positional arguments to send. Updates `named` to the others."""
+        start, names = _client_side(definition)
+        if len(arguments) > start:
+            inspect.signature(definition).bind(self, *arguments, **named)  # for its TypeError
+            named.update(zip(names, arguments[start:], strict=False))
+        return self._source_of(named.pop("session", None)), arguments[:start]
+
+    def _send(
+        self,
+        definition: Callable[..., object],
+        arguments: Arguments,
+        named: Keywords,
+        operation: Operation,
+        *first: object,
+    ) -> Any:
+        source, arguments = self._located(definition, arguments, named)
+        return source.apply(operation, (*first, self._target, definition.__name__, arguments, named), {})
+
+    def _events(self, definition: Callable[..., object], arguments: Arguments, named: Keywords) -> EventFeed:
+        _, *given = inspect.signature(definition).bind(self, *arguments, **named).arguments.items()
+        return EventFeed(self._target, **dict(given)).of(self._source)
+
+
+def _shared(definition: Unbound[P, T]) -> Callable[[Callable[..., object]], Method[P, T, Steps[T]]]:
+    """like(), for a method of both APIs whose result is that of its definition."""
+    return cast("Callable[[Callable[..., object]], Method[P, T, Steps[T]]]", like(definition))
+
+
+def _forwarded(definition: Unbound[P, T], operation: Operation = _call) -> Method[P, T, Steps[T]]:
+    """A method that the server runs with the caller's arguments."""
+
+    @_shared(definition)
+    def call(self: _Proxy, /, *arguments: object, **named: object) -> object:
+        return self._send(definition, arguments, named, operation)
+
+    return call
+
+
+def _listed(method: Method[P, T, object]) -> Method[P, T, Steps[list[Document]]]:
+    """A method whose cursor is a list if it is awaited."""
+    return cast("Method[P, T, Steps[list[Document]]]", method)
+
+
+class CollectionMethods(CollectionHandle, _Proxy):
+    """Made by Documents.collection()."""
+
+    def __init__(self, database: _Proxy, name: str) -> None:
+        check_name(name)
+        self.database, self.name, self._target = database, name, name
+        self._source, self._pool = database._source, database._pool
+
+    @_shared(Collection.insert_one)
+    def insert_one(self, /, document: object, *arguments: object, **named: object) -> object:
+        return self._send(Collection.insert_one, (document, *arguments), named, _insert, self._pool.tables, [document])
+
+    @_shared(Collection.insert_many)
+    def insert_many(self, /, documents: Iterable[object], *arguments: object, **named: object) -> object:
+        items = documents if isinstance(documents, Mapping) else list(documents)
+        return self._send(Collection.insert_many, (items, *arguments), named, _insert, self._pool.tables, items)
+
+    @_shared(Collection.bulk_write)
+    def bulk_write(self, /, requests: Sequence[object], *arguments: object, **named: object) -> object:
+        added = [request._doc for request in requests if isinstance(request, InsertOne)]
+        return self._send(Collection.bulk_write, (requests, *arguments), named, _insert, self._pool.tables, added)
+
+    @_listed
+    @_shared(Collection.aggregate)
+    def aggregate(self, /, pipeline: object, *arguments: object, **named: object) -> object:
+        source, _ = self._located(Collection.aggregate, (pipeline, *arguments), named)
+        named["pipeline"] = pipeline
+        explain = partial(source.run, value_of, "explain", self.name, named)
+        return source.run(_call, self.name, "aggregate", (), named, explain)
+
+    list_indexes = _listed(_forwarded(Collection.list_indexes))
+    list_search_indexes = _listed(_forwarded(Collection.list_search_indexes))
+    index_information = _forwarded(Collection.index_information, _index_information)
+    _read_on = _forwarded(Collection._read_on)
+    find_one = _forwarded(Collection.find_one)
+    count_documents = _forwarded(Collection.count_documents)
+    estimated_document_count = _forwarded(Collection.estimated_document_count)
+    distinct = _forwarded(Collection.distinct)
+    replace_one = _forwarded(Collection.replace_one)
+    update_one = _forwarded(Collection.update_one)
+    update_many = _forwarded(Collection.update_many)
+    find_one_and_update = _forwarded(Collection.find_one_and_update)
+    find_one_and_replace = _forwarded(Collection.find_one_and_replace)
+    find_one_and_delete = _forwarded(Collection.find_one_and_delete)
+    delete_one = _forwarded(Collection.delete_one)
+    delete_many = _forwarded(Collection.delete_many)
+    create_index = _forwarded(Collection.create_index)
+    create_indexes = _forwarded(Collection.create_indexes)
+    drop_index = _forwarded(Collection.drop_index)
+    drop_indexes = _forwarded(Collection.drop_indexes)
+    create_search_index = _forwarded(Collection.create_search_index)
+    create_search_indexes = _forwarded(Collection.create_search_indexes)
+    update_search_index = _forwarded(Collection.update_search_index)
+    drop_search_index = _forwarded(Collection.drop_search_index)
+    options = _forwarded(Collection.options)
+    rename = _forwarded(Collection.rename)
+    drop = _forwarded(Collection.drop)
+
+
+class Documents(_Proxy, Generic[C]):
     """The counterpart of PyMongo's Database."""
 
     _collection: type[C]
@@ -158,124 +292,28 @@ class Documents(Api, Generic[C]):
     def __hash__(self) -> int:
         return hash(self._source)
 
-    def _source_of(self, session: object) -> Source:
-        """Where a call runs; `session` is a transaction or None."""
-        if session is None:
-            return self._source
-        if not isinstance(session, Api):
-            raise TypeError("session must be a transaction: with db.transaction() as txn: ...(..., session=txn)")
-        return session._source
-
-    def _call(self, collection: str | None, method: str, arguments: Arguments, named: Keywords) -> Any:
-        source = self._source_of(named.pop("session")) if "session" in named else self._source
-        return source.apply(_call, (collection, method, arguments, named), {})
-
     def collection(self, name: str) -> C:
         return self._collection(self, name)
 
     get_collection = __getitem__ = collection
 
-    def create_collection(self, name: str, **options: object) -> Any:
-        return self._source_of(options.pop("session", None)).run(_create, self.collection(name), options)
+    @like(DocumentDatabase.create_collection)
+    def create_collection(self, /, name: str, **named: object) -> Any:
+        return self._send(DocumentDatabase.create_collection, (name,), named, _create, self.collection(name))
 
-    def list_collection_names(self, **named: object) -> Any:
-        return self._call(None, "list_collection_names", (), named)
+    @_shared(DocumentDatabase.command)
+    def command(self, /, command: object, value: object, *arguments: object, **named: object) -> object:
+        return self._send(DocumentDatabase.command, (command, value, *arguments), named, _call)
 
-    def list_collections(self, **named: object) -> Any:
-        return self._call(None, "list_collections", (), named)
-
-    def drop_collection(self, name_or_collection: str | Collection, **named: object) -> Any:
+    @_shared(DocumentDatabase.drop_collection)
+    def drop_collection(
+        self, name_or_collection: str | CollectionHandle, *arguments: object, **named: object
+    ) -> object:
         name = name_or_collection if isinstance(name_or_collection, str) else name_or_collection.name
-        return self._call(None, "drop_collection", (name,), named)
+        return self._send(DocumentDatabase.drop_collection, (name, *arguments), named, _call)
 
-    def command(self, command: str | Mapping[str, object], value: object = 1, **more: object) -> Any:
-        return self._call(None, "command", (command, value), more)
-
-
-def _method(name: str) -> Callable[..., Any]:
-    def call(self: Collection, *arguments: object, **named: object) -> Any:
-        return self.database._call(self.name, name, arguments, named)
-
-    call.__name__ = name
-    call.__doc__ = f"Like {name}() of a collection of phantomdb.open()."
-    return call
-
-
-class Collection:
-    """Made by Documents.collection()."""
-
-    def __init__(self, database: Documents[Any], name: str) -> None:
-        check_name(name)
-        self.database, self.name = database, name
-
-    def __repr__(self) -> str:
-        return f"<phantomdb collection {self.name!r}>"
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, Collection) and (self.database, self.name) == (other.database, other.name)
-
-    def __hash__(self) -> int:
-        return hash(self.name)
-
-    def __bool__(self) -> bool:
-        raise NotImplementedError("a collection has no truth value; compare with None instead")
-
-    @property
-    def full_name(self) -> str:
-        return f"{self.database.name}.{self.name}"
-
-    def _insert(self, method: str, documents: Iterable[object], arguments: Arguments, named: Keywords) -> Any:
-        source = self.database._source_of(named.pop("session", None))
-        return source.run(_insert, self.database._pool.tables, documents, self.name, method, arguments, named)
-
-    def insert_one(self, document: Mapping[str, object], *arguments: object, **named: object) -> Any:
-        """Like insert_one() of phantomdb.open(): a document without _id gets one, also in the caller's object."""
-        return self._insert("insert_one", [document], (document, *arguments), named)
-
-    def insert_many(self, documents: Iterable[Mapping[str, object]], *arguments: object, **named: object) -> Any:
-        items = documents if isinstance(documents, Mapping) else list(documents)
-        return self._insert("insert_many", items, (items, *arguments), named)
-
-    def bulk_write(self, requests: Sequence[object], *arguments: object, **named: object) -> Any:
-        added = [request._doc for request in requests if isinstance(request, InsertOne)]
-        return self._insert("bulk_write", added, (requests, *arguments), named)
-
-    def aggregate(self, pipeline: Pipeline, session: object = None, **named: object) -> Any:
-        """A cursor, like aggregate() of phantomdb.open(); a list if it is awaited."""
-        source, arguments = self.database._source_of(session), {**named, "pipeline": pipeline}
-        explain = partial(source.run, value_of, "explain", self.name, arguments)
-        return source.run(_call, self.name, "aggregate", (), arguments, explain)
-
-    def index_information(self, *arguments: object, **named: object) -> Any:
-        """Like index_information() of phantomdb.open(): keys are pairs."""
-        return self.database._source_of(named.pop("session", None)).run(_index_information, self.name, arguments, named)
-
-    _read_on = _method("_read_on")
-    find_one = _method("find_one")
-    count_documents = _method("count_documents")
-    estimated_document_count = _method("estimated_document_count")
-    distinct = _method("distinct")
-    replace_one = _method("replace_one")
-    update_one = _method("update_one")
-    update_many = _method("update_many")
-    find_one_and_update = _method("find_one_and_update")
-    find_one_and_replace = _method("find_one_and_replace")
-    find_one_and_delete = _method("find_one_and_delete")
-    delete_one = _method("delete_one")
-    delete_many = _method("delete_many")
-    create_index = _method("create_index")
-    create_indexes = _method("create_indexes")
-    drop_index = _method("drop_index")
-    drop_indexes = _method("drop_indexes")
-    list_indexes = _method("list_indexes")
-    create_search_index = _method("create_search_index")
-    create_search_indexes = _method("create_search_indexes")
-    update_search_index = _method("update_search_index")
-    drop_search_index = _method("drop_search_index")
-    list_search_indexes = _method("list_search_indexes")
-    options = _method("options")
-    rename = _method("rename")
-    drop = _method("drop")
+    list_collection_names = _forwarded(DocumentDatabase.list_collection_names)
+    list_collections = _listed(_forwarded(DocumentDatabase.list_collections))
 
 
 class RemoteCursor(Cursor):
@@ -283,7 +321,7 @@ class RemoteCursor(Cursor):
 
     def _ask(self, operation: Callable[..., object], *call: str) -> Any:
         collection: Any = self.collection
-        return collection.database._source_of(self._session).run(
+        return collection._source_of(self._session).run(
             operation,
             *call,
             collection.name,
@@ -313,28 +351,19 @@ class RemoteCursor(Cursor):
 # -------------------------------------------------------------------- the blocking API
 
 
-class RemoteCollection(Collection):
-    def find(self, *arguments: object, **named: object) -> RemoteCursor:
-        """A cursor; the arguments are PyMongo's: filter, projection, skip, limit, sort, hint, session, ..."""
-        return RemoteCursor(self, *arguments, **named)  # type: ignore[arg-type]
+class RemoteCollection(CollectionMethods):
+    @like(Collection.find)
+    def find(self, /, *arguments: Any, **named: Any) -> RemoteCursor:
+        return RemoteCursor(cast("Collection", self), *arguments, **named)
 
-    def watch(
-        self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
-    ) -> RemoteChangeStream:
-        """PyMongo's change events, from now on or after a resume token."""
-        return RemoteChangeStream(
-            self.database._pool,
-            EventFeed(self.name, pipeline=pipeline, full_document=full_document, **named).of(self.database._source),
-        )
+    @like(Collection.watch)
+    def watch(self, /, *arguments: object, **named: object) -> RemoteChangeStream:
+        return RemoteChangeStream(self._pool, self._events(Collection.watch, arguments, named))
 
 
 class RemoteDocuments(Documents[RemoteCollection]):
     _collection = RemoteCollection
 
-    def watch(
-        self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
-    ) -> RemoteChangeStream:
-        """PyMongo's change events of all collections, from now on or after a resume token."""
-        return RemoteChangeStream(
-            self._pool, EventFeed(None, pipeline=pipeline, full_document=full_document, **named).of(self._source)
-        )
+    @like(DocumentDatabase.watch)
+    def watch(self, /, *arguments: object, **named: object) -> RemoteChangeStream:
+        return RemoteChangeStream(self._pool, self._events(DocumentDatabase.watch, arguments, named))

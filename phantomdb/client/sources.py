@@ -9,7 +9,7 @@ A Source is a thread's session (threads.py), a task's (awaited/tasks.py), a tran
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
 
 from phantomdb.client.connection import Connection
@@ -17,7 +17,8 @@ from phantomdb.protocol.drivers import Arguments, Keywords, Steps
 
 P = ParamSpec("P")
 T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
+Blocking_co = TypeVar("Blocking_co", covariant=True)
+Awaited_co = TypeVar("Awaited_co", covariant=True)
 Operation = Callable[..., Steps[Any]]
 
 
@@ -60,18 +61,20 @@ class Awaited:
     """Marks an object of the API whose Source gives coroutines."""
 
 
-class Method(Protocol[P, T_co]):
+class Method(Protocol[P, Blocking_co, Awaited_co]):
+    """The type of a method that both APIs have, with its result in each."""
+
     @overload
-    def __get__(self, instance: Awaited, owner: type) -> Callable[P, Coroutine[Any, Any, T_co]]: ...
+    def __get__(self, instance: Awaited, owner: type) -> Callable[P, Awaited_co]: ...
     @overload
-    def __get__(self, instance: object, owner: type) -> Callable[P, T_co]: ...
+    def __get__(self, instance: object, owner: type) -> Callable[P, Blocking_co]: ...
 
 
-def method(operation: Callable[Concatenate[Connection, P], Steps[T]]) -> Method[P, T]:
+def method(operation: Callable[Concatenate[Connection, P], Steps[T]]) -> Method[P, T, Steps[T]]:
     """The operation as a method of an Api."""
 
     @functools.wraps(operation)
     def call(self: Api, /, *arguments: object, **named: object) -> Any:
         return self._source.apply(operation, arguments, named)
 
-    return cast("Method[P, T]", call)
+    return cast("Method[P, T, Steps[T]]", call)

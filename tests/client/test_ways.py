@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
+from pymongo.collation import Collation
 
 import phantomdb
 from phantomdb import errors
@@ -111,6 +112,23 @@ def test_a_transaction_spans_all_languages(db, either):
     with either.transaction(isolation="snapshot") as txn:
         work(txn)
     assert (seen(db), db.kv.get(b"k")) == ("cy di", b"new") and txn.commit_timestamp > txn.snapshot_timestamp
+
+
+def test_a_collection_takes_each_argument_by_position(db):
+    with suppress(KeyError), db.session() as other, other.transaction() as txn:
+        session = getattr(txn, "_awaited", txn)
+        db["memo"].insert_one({"_id": 3, "who": "cy"}, None, session)
+        assert db["memo"].delete_one({"who": "ANN"}, Collation("en", strength=2), None, session).deleted_count == 1
+        assert len(list(db["memo"].aggregate([{"$match": {"$expr": "$$all"}}], session, {"all": True}))) == 2
+        assert (seen(txn), seen(db)) == ("ben cy", "ann ben")
+        with pytest.raises(TypeError, match="multiple values"):
+            db["memo"].count_documents({}, session, session=session)
+        raise KeyError
+    with db["memo"].watch() as events:
+        db.sql("INSERT INTO memo VALUES (3, 'cy'), (4, 'di')")
+        token = next(events)["_id"]
+    with db["memo"].watch(None, None, token) as events:
+        assert next(events)["operationType"] == "insert"
 
 
 def test_run_starts_again_after_a_conflict_and_goes_on_after_a_failed_statement(db, either):

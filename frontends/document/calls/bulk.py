@@ -21,8 +21,7 @@ from phantomdb.frontends.document.storage.documents import Documents, NotPlain, 
 from phantomdb.frontends.document.values import MISSING, Document
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.documents import CollationArgument, Hint, UpdateArgument
-    from phantomdb.core.transactions import Transaction
+    from phantomdb.core.frontends.documents import CollationArgument, Hint, Transaction, UpdateArgument
     from phantomdb.frontends.document.cursor import SortArgument
 
 

@@ -28,11 +28,11 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.frontends.documents import Transaction
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.core.support.shortcuts import Reason
     from phantomdb.core.tables.rows import RowTransaction
-    from phantomdb.core.transactions import Transaction
 
 T = TypeVar("T")
 

@@ -15,7 +15,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Gene
 from contextlib import AbstractAsyncContextManager
 from sys import _getframe
 from types import FrameType, TracebackType
-from typing import TYPE_CHECKING, NoReturn, Self, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar, Unpack, overload
 
 from phantomdb.client import api, statements
 from phantomdb.client.awaited.driver import ASYNCIO
@@ -296,7 +296,7 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
         database = await self._source.run(copy, os.fspath(path), self.name, as_of, options)
         return await self._awaited(database).__aenter__()
 
-    async def create_collection(self, name: str, **options: object) -> AsyncCollection:
+    async def create_collection(self, name: str, **options: Any) -> AsyncCollection:
         collection: AsyncCollection = await self.documents.create_collection(name, **options)
         return collection
 

@@ -3,38 +3,30 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable
-from typing import TYPE_CHECKING, Any, Self, Unpack
+from typing import Any, ParamSpec, Self, cast
 
 from phantomdb.client.awaited.streams import AsyncSubscription
-from phantomdb.client.documents import Collection, Documents, Pipeline, RemoteCursor
+from phantomdb.client.documents import CollectionMethods, Documents, RemoteCursor
 from phantomdb.client.pages import Paged
-from phantomdb.client.streams import EventFeed
+from phantomdb.client.sources import Awaited
+from phantomdb.core.support.signatures import Unbound, like
+from phantomdb.frontends.document.collection import Collection
+from phantomdb.frontends.document.cursor import Cursor
+from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.tailing import Tail
 from phantomdb.frontends.document.values import Document
+from phantomdb.protocol.drivers import Steps
 
-if TYPE_CHECKING:
-    from phantomdb.client.awaited.signatures import Signatures
-    from phantomdb.core.frontends.documents import FindOptions
-else:
-
-    class Signatures:
-        pass
+P = ParamSpec("P")
 
 
-_OPTIONS = frozenset(
-    (
-        "sort",
-        "skip",
-        "limit",
-        "hint",
-        "collation",
-        "max_time_ms",
-        "batch_size",
-        "comment",
-        "allow_disk_use",
-        "max_await_time_ms",
-    )
-)
+def _option(definition: Unbound[P, Cursor]) -> Unbound[P, AsyncCursor]:
+    @like(definition)
+    def set_option(self: AsyncCursor, /, *arguments: P.args, **named: P.kwargs) -> AsyncCursor:
+        definition(self._cursor, *arguments, **named)
+        return self
+
+    return set_option
 
 
 class AsyncCursor:
@@ -44,31 +36,24 @@ class AsyncCursor:
         self._cursor = cursor
         self._documents: Paged[Document] | Tail | None = None
 
-    if TYPE_CHECKING:  # a type checker that saw __getattr__ would accept any name
+    sort, skip, limit = _option(Cursor.sort), _option(Cursor.skip), _option(Cursor.limit)
+    hint, collation, comment = _option(Cursor.hint), _option(Cursor.collation), _option(Cursor.comment)
+    max_time_ms, max_await_time_ms = _option(Cursor.max_time_ms), _option(Cursor.max_await_time_ms)
+    batch_size, allow_disk_use = _option(Cursor.batch_size), _option(Cursor.allow_disk_use)
 
-        def _set(self, *arguments: object, **named: object) -> Self: ...
+    @property
+    def alive(self) -> bool:
+        return self._cursor.alive
 
-        sort = skip = limit = hint = collation = max_time_ms = batch_size = comment = allow_disk_use = _set
-        max_await_time_ms = _set
+    @property
+    def collection(self) -> AsyncCollection:
+        return cast("AsyncCollection", self._cursor.collection)
 
-        async def explain(self) -> Document: ...
-        async def distinct(self, key: str) -> list[Any]: ...
+    def explain(self) -> Steps[Document]:
+        return cast("Steps[Document]", self._cursor.explain())
 
-        alive: bool
-        collection: AsyncCollection
-    else:
-
-        def __getattr__(self, name: str) -> Any:
-            if name in ("explain", "distinct", "alive", "collection"):
-                return getattr(self._cursor, name)
-            if name not in _OPTIONS:
-                raise AttributeError(f"a cursor has no attribute {name!r}", name=name, obj=self)
-
-            def set_option(*arguments: object, **named: object) -> AsyncCursor:
-                getattr(self._cursor, name)(*arguments, **named)
-                return self
-
-            return set_option
+    def distinct(self, key: str) -> Steps[list[Any]]:
+        return cast("Steps[list[Any]]", self._cursor.distinct(key))
 
     async def __aenter__(self) -> Self:
         return self
@@ -112,28 +97,20 @@ class AsyncCursor:
         return AsyncCursor(clone)
 
 
-class AsyncCollection(Signatures, Collection):  # type: ignore[misc]
-    def find(self, *arguments: object, **named: Unpack[FindOptions]) -> AsyncCursor:
-        """Like find() of a collection of phantomdb.connect()."""
-        return AsyncCursor(RemoteCursor(self, *arguments, **named))  # type: ignore[arg-type]
+class AsyncCollection(CollectionMethods, Awaited):
+    @like(Collection.find)
+    def find(self, /, *arguments: Any, **named: Any) -> AsyncCursor:
+        return AsyncCursor(RemoteCursor(cast("Collection", self), *arguments, **named))
 
-    def watch(
-        self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
-    ) -> AsyncSubscription[Document]:
+    @like(Collection.watch)
+    def watch(self, /, *arguments: object, **named: object) -> AsyncSubscription[Document]:
         """async for event in collection.watch(); the `_id` of an event is for `resume_after`"""
-        return AsyncSubscription(
-            EventFeed(self.name, pipeline=pipeline, full_document=full_document, **named).of(self.database._source),
-            self.database._pool,
-        )
+        return AsyncSubscription(self._events(Collection.watch, arguments, named), self._pool)
 
 
-class AsyncDocuments(Documents[AsyncCollection]):
+class AsyncDocuments(Documents[AsyncCollection], Awaited):
     _collection = AsyncCollection
 
-    def watch(
-        self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
-    ) -> AsyncSubscription[Document]:
-        """The change events of all collections."""
-        return AsyncSubscription(
-            EventFeed(None, pipeline=pipeline, full_document=full_document, **named).of(self._source), self._pool
-        )
+    @like(DocumentDatabase.watch)
+    def watch(self, /, *arguments: object, **named: object) -> AsyncSubscription[Document]:
+        return AsyncSubscription(self._events(DocumentDatabase.watch, arguments, named), self._pool)
