@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar, Unpack
 
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
@@ -30,18 +30,13 @@ from phantomdb.core.transactions import Transaction
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
-    from phantomdb.core.consumers.stream import ConsumerStream
-    from phantomdb.core.files.arguments import DialectArguments
     from phantomdb.core.frontends.responses import GraphqlResponse
-    from phantomdb.core.notifications.hub import Listener
     from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.live.hub import ChangeStream
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.methods import ProgramSession
     from phantomdb.core.query.sessions.program_transactions import SessionKeyValue
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.storage.feed import Batch
     from phantomdb.core.storage.store import LocalStore
 
 T = TypeVar("T")
@@ -113,7 +108,6 @@ class Database(Resource, SessionMethods):
 
     store: LocalStore
     kv: KeyValue
-    name: str  # of the database of CREATE DATABASE in which its calls run
 
     def __init__(self, path: str | os.PathLike[str], options: Options | None = None, name: str = "main") -> None:
         self.name = name
@@ -208,41 +202,23 @@ class Database(Resource, SessionMethods):
         databases."""
         from phantomdb.core.frontends import frontend
 
-        return frontend("document").for_threads(self._thread_session)
+        return frontend("document").for_threads(self._caller_session)
 
     def frontend(self, name: str) -> Any:
         """The frontend `name` in this thread's session. All frontends share that session, and with it any transaction
         that one of them has begun."""
-        return self._thread_session().frontend(name)
+        return self._caller_session().frontend(name)
 
-    def _thread_session(self) -> Session:
+    def _query_engine(self) -> QueryEngine:
+        return self.queries
+
+    def _readable_store(self) -> LocalStore:
+        self.kv._require(Role.READER)
+        return self.store
+
+    def _caller_session(self) -> Session:
         """The session in which a call runs: that of the enclosing transaction, or else the thread's."""
         return self._thread().current()
-
-    def load(
-        self,
-        table: str,
-        data: object,
-        columns: Sequence[str] | None = None,
-        *,
-        schema: str | None = None,
-        create: bool = False,
-        **dialect: Unpack[DialectArguments],
-    ) -> int:
-        """Adds rows to a table and returns their number. All become visible at once, or none does. Like COPY, it
-        runs in this thread's session and its open transaction, and finds `table` as they do, unless `schema` is given.
-
-        `data` is a list of dicts, a pandas or polars frame, an Arrow table or reader, or anything else with
-        __arrow_c_stream__. Columns are matched by name, or taken in the order of `columns`; missing ones get their
-        defaults, as does a key that only some dicts lack. With `create`, a table that does not exist is created with
-        the columns of the data. Raises the errors of INSERT, and LimitExceeded.
-
-        `data` may also be the path of a file. Its format is detected, or set with the options of `phantomdb import`:
-        load("sale", "sale.csv.gz", dates="dmy"). A guess is reported as a FileGuess warning. A value that its column
-        would round is refused."""
-        from phantomdb.core.query.sessions.methods import load
-
-        return load(self._thread_session(), table, data, columns, schema, create, dialect)
 
     def register(self, name: str, data: object) -> None:
         """Lets the admin's SQL read a data frame, or Arrow data, under `name`, until unregister() or close(). Nothing
@@ -356,7 +332,7 @@ class Database(Resource, SessionMethods):
         copy_to_folder(self.store, path, since, as_of, link=link)
 
     def copy(
-        self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
+        self, /, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
     ) -> Database:
         """An independent database with all that is committed here, in memory or in the new folder `path`. The two share
         their table files, so the cost hardly depends on the size (docs/guides/copies.md). `as_of` is a time within
@@ -403,55 +379,6 @@ class Database(Resource, SessionMethods):
 
             raise InvalidTransactionState("no rollback undoes ingest(): call it after the end, or use kv.write()")
         return self.store.ingest(KV_PREFIX, pairs)
-
-    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Batch]:
-        """Yields committed batches in commit order: those after `from_ts` (default: now), then new ones as they are
-        committed. Ends after `timeout_s` without a commit; None waits forever."""
-        from phantomdb.core.storage.feed import watch
-
-        self.kv._require(Role.READER)
-        return watch(self.store, KV_PREFIX, from_ts, timeout_s)
-
-    @overload
-    def changes(
-        self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
-    ) -> ChangeStream: ...
-    @overload
-    def changes(
-        self,
-        tables: Iterable[str] | None = None,
-        since: int | None = None,
-        *,
-        timeout_s: float | None = None,
-        consumer: str,
-    ) -> ConsumerStream[Result]: ...
-    def changes(
-        self,
-        tables: Iterable[str] | None = None,
-        since: int | None = None,
-        *,
-        timeout_s: float | None = None,
-        consumer: str | None = None,
-    ) -> ChangeStream | ConsumerStream[Result]:
-        """Like watch(), for tables: yields the commits that changed rows of `tables` ("item" or "schema.item"; None:
-        all), with each row before and after the change. `since` is the timestamp of the last batch that the caller has
-        seen (None: start now). Raises UndefinedTable, and FeedLost if `since` or the reader is too far behind.
-        It has this thread's role and search path; temporary tables have no changes to watch.
-
-        With the name of a `consumer`, the stream begins after the last batch on which ack() was called, however long
-        ago (docs/guides/consumers.md). A new consumer begins at `since`. Raises ConsumerLost beyond its bound."""
-        if consumer is not None:
-            from phantomdb.core.consumers.stream import ConsumerStream
-
-            return ConsumerStream(self._thread_session(), self, consumer, tables, since, timeout_s)
-        return self._thread_session().changes(tables, since, timeout_s)
-
-    def listen(self, *channels: str, timeout_s: float | None = None) -> Listener:
-        """Subscribes to what NOTIFY and pg_notify() send on these channels from now on. Iterate over it (in asyncio
-        with phantomdb.aio.each()), and end it with close(). Iteration ends after `timeout_s` without a notification."""
-        from phantomdb.core.notifications.hub import Listener
-
-        return Listener(self.queries, self.name, channels, None, timeout_s)
 
     def at_close(self, end: Callable[[], object]) -> None:
         """Makes close() call `end` first: for a server in this process that uses this object."""

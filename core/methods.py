@@ -1,17 +1,33 @@
-"""The methods that a database, a session and a transaction of this process have in common."""
+"""The methods that a database, a session and a transaction have in common.
+
+These are the definitions: the clients derive their methods from them (support/signatures.py).
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+import os
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, Unpack, cast, overload
+
+from phantomdb.core.storage.limits import KV_PREFIX
 
 if TYPE_CHECKING:
+    from phantomdb.core.consumers.stream import ConsumerStream  # noqa: F401 - a base class names it
+    from phantomdb.core.files.arguments import DialectArguments
     from phantomdb.core.frontends.responses import GraphqlResponse
+    from phantomdb.core.notifications.hub import Listener
+    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.query.live.hub import ChangeStream  # noqa: F401 - a base class names it
     from phantomdb.core.query.live.queries import LiveQuery
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.storage.feed import Batch
+    from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.tables.subscription import Subscription
     from phantomdb.frontends.document.collection import Collection
+
+Changes = TypeVar("Changes")
+ConsumerChanges = TypeVar("ConsumerChanges")
 
 
 class QueryMethods:
@@ -141,8 +157,95 @@ class _FrontendOfTransaction:
         self._transaction._configure(self._name, attribute, value)
 
 
-class SessionMethods(QueryMethods):
+class ChangeMethods(Generic[Changes, ConsumerChanges]):
+    """changes() in a generic class of its own: a ParamSpec carries no overloads, so the clients inherit them."""
+
+    @overload
+    def changes(
+        self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
+    ) -> Changes: ...
+    @overload
+    def changes(
+        self,
+        tables: Iterable[str] | None = None,
+        since: int | None = None,
+        *,
+        timeout_s: float | None = None,
+        consumer: str,
+    ) -> ConsumerChanges: ...
+    def changes(
+        self,
+        tables: Iterable[str] | None = None,
+        since: int | None = None,
+        *,
+        timeout_s: float | None = None,
+        consumer: str | None = None,
+    ) -> Changes | ConsumerChanges:
+        """Like watch(), for tables: yields the commits that changed rows of `tables` ("item" or "schema.item"; None:
+        all), with each row before and after the change. `since` is the timestamp of the last batch that the caller has
+        seen (None: start now). Raises UndefinedTable, and FeedLost if `since` or the reader is too far behind.
+        It has the caller's role and search path; temporary tables have no changes to watch.
+
+        With the name of a `consumer`, the stream begins after the last batch on which ack() was called, however long
+        ago (docs/guides/consumers.md). A new consumer begins at `since`. Raises ConsumerLost beyond its bound."""
+        assert isinstance(self, SessionMethods)
+        if consumer is None:
+            return cast("Changes", self._caller_session().change_stream(tables, since, timeout_s))
+        from phantomdb.core.consumers.stream import ConsumerStream
+
+        return cast("ConsumerChanges", ConsumerStream(self._caller_session(), self, consumer, tables, since, timeout_s))
+
+
+class SessionMethods(QueryMethods, ChangeMethods["ChangeStream", "ConsumerStream[Result]"]):
     """What a database and a session have beyond a transaction."""
+
+    name: str  # of the database of CREATE DATABASE in which its calls run
+
+    def _caller_session(self) -> Session:
+        """The session in which a call runs."""
+        raise NotImplementedError
+
+    def _query_engine(self) -> QueryEngine:
+        raise NotImplementedError
+
+    def _readable_store(self) -> LocalStore:
+        """The store, if the caller may read its keys. Raises InsufficientPrivilege."""
+        raise NotImplementedError
+
+    def load(
+        self,
+        /,
+        table: str,
+        data: object,
+        columns: Sequence[str] | None = None,
+        *,
+        schema: str | None = None,
+        create: bool = False,
+        **dialect: Unpack[DialectArguments],
+    ) -> int:
+        """Adds rows to a table and returns their number. All become visible at once, or none does. Like COPY, it
+        runs in the caller's session and its open transaction, and finds `table` as they do, unless `schema` is given.
+
+        `data` is a list of dicts, a pandas or polars frame, an Arrow table or reader, or anything else with
+        __arrow_c_stream__. Columns are matched by name, or taken in the order of `columns`; missing ones get their
+        defaults, as does a key that only some dicts lack. With `create`, a table that does not exist is created with
+        the columns of the data. Raises the errors of INSERT, and LimitExceeded.
+
+        `data` may also be the path of a file. Its format is detected, or set with the options of `phantomdb import`:
+        load("sale", "sale.csv.gz", dates="dmy"). A guess is reported as a FileGuess warning. A value that its column
+        would round is refused."""
+        session = self._caller_session()
+        sql = session.frontend("sql")
+        if isinstance(data, str | os.PathLike):
+            from phantomdb.core.files.importing import Importer, Quiet, load_job, loaded_rows
+
+            job = load_job(table, os.fspath(data), columns, schema or "", create, dialect)
+            return loaded_rows(Importer(sql, job, Quiet).run())
+        from phantomdb.core.files.arguments import check_load
+        from phantomdb.core.files.loading import load as rows
+
+        check_load(columns, dialect, is_file=False)
+        return rows.load(session, table, data, columns, schema=schema or "", execute=sql.execute if create else None)
 
     def create_collection(self, name: str, **options: object) -> Collection:
         """Creates a collection with options, such as `validator={"$jsonSchema": ...}`. A collection without options
@@ -169,3 +272,17 @@ class SessionMethods(QueryMethods):
         Raises GraphqlFailed if it is refused. An error that ends it later is its last response."""
         begun: Subscription[GraphqlResponse] = self.frontend("graphql").subscribe(text, variables, operation_name)
         return begun
+
+    def listen(self, *channels: str, timeout_s: float | None = None) -> Listener:
+        """Subscribes to what NOTIFY and pg_notify() send on these channels from now on. Iterate over it (in asyncio
+        with phantomdb.aio.each()), and end it with close(). Iteration ends after `timeout_s` without a notification."""
+        from phantomdb.core.notifications.hub import Listener
+
+        return Listener(self._query_engine(), self.name, channels, None, timeout_s)
+
+    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Batch]:
+        """Yields committed batches in commit order: those after `from_ts` (default: now), then new ones as they are
+        committed. Ends after `timeout_s` without a commit; None waits forever."""
+        from phantomdb.core.storage.feed import watch
+
+        return watch(self._readable_store(), KV_PREFIX, from_ts, timeout_s)

@@ -97,7 +97,7 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
         self._subscribe(position)
 
     def _subscribe(self, since: int) -> None:
-        changes = self._session.changes(None if self._tables is None else self._tables.ids.values(), since)
+        changes = self._session.change_stream(None if self._tables is None else self._tables.ids.values(), since)
         changes._portion_bytes, changes._on_ready = PORTION_BYTES, self._wake
         changes._has_transients = True
         self._changes: ChangeStream = changes

@@ -60,7 +60,7 @@ def read_on(
         raise OperationNotSupportedInTransaction("Cannot use a tailable cursor in a transaction")
     documents, reached = _read(runner, query, Place(*place), count)
     if not documents and reached is not None and wait_s > 0:
-        with session.changes({reached.table}) as changes:
+        with session.change_stream({reached.table}) as changes:
             documents, reached = _read(runner, query, reached, count)  # what came before the subscription
             if not documents and reached is not None and changes.next(min(wait_s, AWAIT_S_MAX)) is not None:
                 documents, reached = _read(runner, query, reached, count)

@@ -88,7 +88,7 @@ class ChangeStream:
         elif start is not None:
             since = _commit_timestamp(start) - 1
         self._table = table
-        self._rows = session.changes(None if table is None else {table}, since, has_definitions=name is not None)
+        self._rows = session.change_stream(None if table is None else {table}, since, has_definitions=name is not None)
         self._rows._form = stored_rows
         self._token: Mapping[str, Any] = token or _token(self._rows._token, _WHOLE)
 

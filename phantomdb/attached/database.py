@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import socket
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Unpack
+from typing import Any
 
 from phantomdb.attached import messages
 from phantomdb.attached.activity import AskingOwner
@@ -15,9 +15,9 @@ from phantomdb.core.database import Database
 from phantomdb.core.instance import MEMORY, Use, use_alone
 from phantomdb.core.options import Options
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
+from phantomdb.core.support.signatures import like
 
-if TYPE_CHECKING:
-    from phantomdb.core.options.arguments import OptionArguments
+Path = str | os.PathLike[str]
 
 
 class AttachedDatabase(Database):
@@ -45,30 +45,24 @@ class AttachedDatabase(Database):
     def _verify_files(self, progress: Callable[[str, int, int], None] | None) -> dict[str, int]:
         return self.attached_store.link.call(messages.VERIFY, True)
 
-    def checkpoint(
-        self,
-        path: str | os.PathLike[str],
-        since: str | os.PathLike[str] | None = None,
-        as_of: AsOf = None,
-        link: bool = False,
-    ) -> None:
-        """As Database.checkpoint(); the owner writes it."""
+    @like(Database.checkpoint)
+    def checkpoint(self, path: Path, since: Path | None, as_of: AsOf, link: bool) -> None:
+        """The owner of the database writes it."""
         if (timestamp := timestamp_of(as_of)) and not isinstance(as_of, int):
             self.store.check_timestamp(timestamp)
         request = os.path.abspath(path), None if since is None else os.path.abspath(since), timestamp or None, link
         self.attached_store.link.call(messages.CHECKPOINT, request)
 
-    def copy(
-        self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
-    ) -> Database:
-        """As Database.copy(). One in memory is made from a checkpoint in a temporary folder."""
+    @like(Database.copy)
+    def copy(self, /, path: Path, **named: Any) -> Database:
+        """One in memory is made from a checkpoint in a temporary folder."""
         if os.fspath(path) != MEMORY:
-            return super().copy(path, as_of=as_of, **options)
+            return super().copy(path, **named)
         import tempfile
 
         with (
             tempfile.TemporaryDirectory(dir=self.options.temporary_folder) as folder,
-            super().copy(os.path.join(folder, "copy"), as_of=as_of, **options) as stored,
+            super().copy(os.path.join(folder, "copy"), **named) as stored,
         ):
             return stored.copy()
 

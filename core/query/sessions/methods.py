@@ -6,11 +6,10 @@ with db.session(role="member", claims={"sub": "ada"}) as ada:
 
 from __future__ import annotations
 
-import os
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable
 from contextlib import closing
 from functools import wraps
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Self, TypeVar
 
 from phantomdb.core.methods import SessionMethods
 from phantomdb.core.query.sessions.program_transactions import (
@@ -19,21 +18,16 @@ from phantomdb.core.query.sessions.program_transactions import (
 )
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.roles import CLAIMS, Role
-from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, KeyTransaction, finished, run
 
 if TYPE_CHECKING:
-    from phantomdb.core.consumers.stream import ConsumerStream
-    from phantomdb.core.files.arguments import DialectArguments
-    from phantomdb.core.notifications.hub import Listener
-    from phantomdb.core.query.live.hub import ChangeStream
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.storage.feed import Batch
+    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.storage.store import LocalStore
 
 T = TypeVar("T")
 
 
-class ProgramSession(Session, SessionMethods):
+class ProgramSession(SessionMethods, Session):  # type: ignore[misc]
     """Has the methods of Database for queries, transactions and feeds, each with the session's role and settings. One
     thread at a time may use it."""
 
@@ -92,91 +86,18 @@ class ProgramSession(Session, SessionMethods):
         finally:
             self.rollback()
 
-    def load(
-        self,
-        table: str,
-        data: object,
-        columns: Sequence[str] | None = None,
-        *,
-        schema: str | None = None,
-        create: bool = False,
-        **dialect: Unpack[DialectArguments],
-    ) -> int:
-        """Like Database.load()."""
-        return load(self, table, data, columns, schema, create, dialect)
+    def _caller_session(self) -> Session:
+        return self
 
-    @overload
-    def changes(
-        self,
-        tables: Iterable[int | str] | None = None,
-        since: int | None = None,
-        timeout_s: float | None = None,
-        *,
-        has_definitions: bool = False,
-    ) -> ChangeStream: ...
-    @overload
-    def changes(
-        self,
-        tables: Iterable[str] | None = None,
-        since: int | None = None,
-        timeout_s: float | None = None,
-        *,
-        consumer: str,
-    ) -> ConsumerStream[Result]: ...
-    def changes(
-        self,
-        tables: Iterable[Any] | None = None,
-        since: int | None = None,
-        timeout_s: float | None = None,
-        *,
-        has_definitions: bool = False,
-        consumer: str | None = None,
-    ) -> ChangeStream | ConsumerStream[Result]:
-        """Like Database.changes(), with the rows and columns that the session's role may read."""
-        if consumer is None:
-            return super().changes(tables, since, timeout_s, has_definitions=has_definitions)
-        from phantomdb.core.consumers.stream import ConsumerStream
+    def _query_engine(self) -> QueryEngine:
+        return self.engine
 
-        return ConsumerStream(self, self, consumer, tables, since, timeout_s)
-
-    def listen(self, *channels: str, timeout_s: float | None = None) -> Listener:
-        """Like Database.listen(), for the session's database."""
-        from phantomdb.core.notifications.hub import Listener
-
-        return Listener(self.engine, self.name, channels, None, timeout_s)
-
-    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Batch]:
-        """Like Database.watch(). Raises InsufficientPrivilege."""
-        from phantomdb.core.storage.feed import watch
-
+    def _readable_store(self) -> LocalStore:
         self.require_keys(Role.READER)
-        return watch(self.engine.store, KV_PREFIX, from_ts, timeout_s)
+        return self.engine.store
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-
-def load(
-    session: Session,
-    table: str,
-    data: object,
-    columns: Sequence[str] | None,
-    schema: str | None,
-    create: bool,
-    dialect: DialectArguments,
-) -> int:
-    """The work of Database.load(), in this session."""
-    sql = session.frontend("sql")
-    if isinstance(data, str | os.PathLike):
-        from phantomdb.core.files.importing import Importer, Quiet, load_job, loaded_rows
-
-        job = load_job(table, os.fspath(data), columns, schema or "", create, dialect)
-        return loaded_rows(Importer(sql, job, Quiet).run())
-    from phantomdb.core.files.arguments import check_load
-    from phantomdb.core.files.loading import load as rows
-
-    check_load(columns, dialect, is_file=False)
-    return rows.load(session, table, data, columns, schema=schema or "", execute=sql.execute if create else None)

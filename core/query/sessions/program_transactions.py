@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Self
+from typing import ParamSpec, Self, TypeVar
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import InvalidArgument, TransactionClosed
@@ -12,11 +12,13 @@ from phantomdb.core.methods import QueryMethods, TransactionMethods
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.limits import KV_PREFIX
-from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 from phantomdb.core.support.resource import Resource
 from phantomdb.core.support.savepoints import SavepointGuard
+from phantomdb.core.support.signatures import Unbound, like
 
+P = ParamSpec("P")
+T = TypeVar("T")
 _SAVEPOINT = "\0"  # no statement can name it
 
 
@@ -34,6 +36,17 @@ def keys_in(session: Session, least: Role) -> KeySpace | TransactionKeyValue:
     return keys
 
 
+def _checked(definition: Unbound[P, T], least: Role) -> Unbound[P, T]:
+    """A method of `db.kv` for a session, which needs the role `least`."""
+
+    @like(definition)
+    def call(self: SessionKeyValue, /, *arguments: object, **named: object) -> T:
+        result: T = getattr(self._keys(least), definition.__name__)(*arguments, **named)
+        return result
+
+    return call
+
+
 class SessionKeyValue:
     """Keys and values in a session. Its methods may raise InsufficientPrivilege and ReadOnlyTransaction."""
 
@@ -43,33 +56,16 @@ class SessionKeyValue:
     def _keys(self, least: Role) -> KeySpace | TransactionKeyValue:
         return keys_in(self._session(), least)
 
-    def get(self, key: bytes) -> bytes | None:
-        return self._keys(Role.READER).get(key)
+    get, multi_get = _checked(KeySpace.get, Role.READER), _checked(KeySpace.multi_get, Role.READER)
+    scan, write = _checked(KeySpace.scan, Role.READER), _checked(KeySpace.write, Role.WRITER)
+    put, delete = _checked(KeySpace.put, Role.WRITER), _checked(KeySpace.delete, Role.WRITER)
+    delete_range = _checked(KeySpace.delete_range, Role.WRITER)
 
-    def multi_get(self, keys: Iterable[bytes]) -> list[bytes | None]:
-        return self._keys(Role.READER).multi_get(keys)
-
-    def scan(
-        self, start: bytes | None = None, stop: bytes | None = None, reverse: bool = False, limit: int | None = None
-    ) -> Iterator[tuple[bytes, bytes]]:
-        return self._keys(Role.READER).scan(start, stop, reverse, limit)
-
-    def get_for_update(self, key: bytes, *, timeout_s: float = LOCK_TIMEOUT_S) -> bytes | None:
+    @like(TransactionKeyValue.get_for_update)
+    def get_for_update(self, key: bytes, *, timeout_s: float) -> bytes | None:
         if not isinstance(keys := self._keys(Role.WRITER), TransactionKeyValue):
             raise InvalidArgument("get_for_update() needs a transaction: call it inside run() or transaction()")
         return keys.get_for_update(key, timeout_s=timeout_s)
-
-    def put(self, key: bytes, value: bytes) -> None:
-        self._keys(Role.WRITER).put(key, value)
-
-    def delete(self, key: bytes) -> None:
-        self._keys(Role.WRITER).delete(key)
-
-    def write(self, pairs: Iterable[tuple[bytes, bytes | None]] | Mapping[bytes, bytes | None]) -> None:
-        self._keys(Role.WRITER).write(pairs)
-
-    def delete_range(self, start: bytes | None = None, stop: bytes | None = None) -> None:
-        self._keys(Role.WRITER).delete_range(start, stop)
 
 
 class SessionTransaction(Resource, TransactionMethods):

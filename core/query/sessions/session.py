@@ -191,7 +191,7 @@ class Session(SessionState):
         """Runs a statement whose rights have been checked."""
         return self._unguarded.execute(statement, rows.unguarded, (), "")
 
-    def changes(
+    def change_stream(
         self,
         tables: Iterable[int | str] | None = None,
         since: int | None = None,
@@ -215,6 +215,8 @@ class Session(SessionState):
         own.settings.statement_timeout_s = self.settings.statement_timeout_s  # for the queries of policies
         stream: ChangeStream = _access("changes").GuardedChanges(own, ids, since, timeout_s, has_definitions)
         return stream
+
+    changes = change_stream  # as server/node/streams.py calls it; a ProgramSession has that of Database
 
     def nested(
         self,

@@ -361,7 +361,7 @@ class _Changes(SubscribedField, Struct, frozen=True):
             for argument in (self.tables, self.since, self.begin)
         )
         wanted = self.all if tables is None else frozenset().union(*map(self._tables, tables))
-        changes = session.changes(wanted, since)
+        changes = session.change_stream(wanted, since)
         changes._form = stored_rows
         if begin:
             changes._begin()
