@@ -13,10 +13,9 @@ from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.upkeep import NO_UPKEEP
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument
-from phantomdb.core.instance import MEMORY, Use, use
 from phantomdb.core.methods import SessionMethods
-from phantomdb.core.options import Options
 from phantomdb.core.roles import OWNER, AnyRole, Role, claims_text, role_named
+from phantomdb.core.storage.file_names import MEMORY
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, TransactionKeyValue, run
@@ -31,6 +30,8 @@ if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
     from phantomdb.core.frontends.responses import GraphqlResponse
+    from phantomdb.core.instance import Use
+    from phantomdb.core.options import Options
     from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.result import Result
@@ -119,6 +120,8 @@ class Database(Resource, SessionMethods):
         self._at_close: list[Callable[[], object]] = []
 
     def _begin_use(self, path: str | os.PathLike[str], options: Options | None) -> Use:
+        from phantomdb.core.instance import use  # a client loads this module for its signatures, and needs no store
+
         return use(path, options)
 
     @property

@@ -25,6 +25,7 @@ from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError,
 from phantomdb.core.options import STORED, Options
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.file_names import CURRENT
+from phantomdb.core.storage.file_names import MEMORY as MEMORY  # noqa: PLC0414
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
@@ -40,7 +41,6 @@ if TYPE_CHECKING:
 
 _NOT_WRITABLE = {errno.EACCES, errno.EPERM, errno.EROFS}
 _ADDRESS = re.compile(r"(?>.*?://).*|[\w.-]+:\d+")
-MEMORY = ":memory:"  # begins the path of a database without files, as in SQLite and DuckDB
 OpenStore = Callable[["str | os.PathLike[str]", Options], LocalStore]
 
 

@@ -55,7 +55,8 @@ def environment(port: int, password: str, name: str) -> dict[str, str]:
 
 def folder_named(target: str | os.PathLike[str]) -> str:
     """The absolute path. Raises InvalidArgument for what is probably not meant as a folder."""
-    from phantomdb.client.servers import MEMORY, mistaken
+    from phantomdb.client.servers import mistaken
+    from phantomdb.core.storage.file_names import MEMORY
 
     text = os.fsdecode(target)
     if text.startswith(MEMORY):

@@ -61,6 +61,12 @@ shared = phantomdb.connect("shop")
 shared.colection("item")  # attr-defined
 shared.load("item", "item.csv", delimeter=";")  # call-arg
 shared["item"].fnd_one({})  # attr-defined
+shared.listen("jobs", timeout=1)  # call-arg
+shared.kv.scan(revers=True)  # call-arg
+shared.copy(durabilty="none")  # call-arg
+next(shared.changes(consumer="mailer")).ack().fetch_all()  # attr-defined
+next(shared.changes()).ack()  # attr-defined
+db.session().kv.scan(revers=True)  # call-arg
 shared.sql("SELECT 1").fetch_all()  # attr-defined
 assert_type(shared["item"].delete_one({}, session=shared.transaction()).deleted_count, int)
 
@@ -79,7 +85,10 @@ def use(either: phantomdb.AnyDatabase) -> phantomdb.Collection:
 def as_user(session: phantomdb.AnySession) -> None:
     session.run(work).fetch_all()  # attr-defined
     next(session.subscribe("subscription { a }")).raise_for_errors().date  # attr-defined
-    session.lisen("jobs")  # attr-defined
+    session.lisen("jobs")  # union-attr
+    assert_type(session.run(lambda txn: txn.kv.get(b"a")), bytes | None)
+    for batch in session.changes(["item"], consumer="mailer"):
+        session.run(batch.ack)
 
 
 use(db)
@@ -102,6 +111,9 @@ async def awaited() -> None:
         await db["item"].update_one({}, {}, upsrt=True)  # call-arg
         (await db["item"].insert_one({})).inserted  # attr-defined
         db["item"].find({}, limt=1)  # call-arg
+        db.live("SELECT 1", parameter=[])  # call-arg
+        assert_type(await (await anext(db.changes(consumer="mailer"))).ack(), phantomdb.Result)
+        assert_type(await db.kv.get(b"a"), bytes | None)
         assert_type(await db["item"].aggregate([], allowDiskUse=True), list[dict[str, Any]])
         await db.load("item", "item.csv", delimeter=";")  # call-arg
 """
@@ -121,7 +133,7 @@ def test_mypy_finds_the_typos_and_nothing_else(tmp_path: Path) -> None:
         for number, line in enumerate(PROGRAM.splitlines(), 1)
         if "  # " in line
     ]
-    assert refused == marked, done.stdout + done.stderr
+    assert list(dict.fromkeys(refused)) == marked, done.stdout + done.stderr
 
 
 def annotations(cls: type) -> dict[str, str]:
@@ -146,7 +158,10 @@ def test_the_types_of_the_package_are_those_of_its_values() -> None:
     assert all(hasattr(phantomdb, name) for name in (*phantomdb.__all__, "plugin"))
     with phantomdb.open(":memory:") as db, db.transaction() as txn:
         assert isinstance(db, phantomdb.AnyDatabase) and isinstance(txn, phantomdb.AnyTransaction)
-        assert isinstance(txn.sql("SELECT 1"), phantomdb.Result)
+        assert isinstance(txn.sql("SELECT 1"), phantomdb.Result) and isinstance(db["a"], phantomdb.Collection)
+        assert isinstance(db, phantomdb.AnySession) and not isinstance(db, phantomdb.AnyTransaction)
+        with db.session() as session:
+            assert isinstance(session, phantomdb.AnySession) and not isinstance(session, phantomdb.AnyDatabase)
 
 
 def test_open_takes_a_path_as_a_folder_and_suggests_an_option(tmp_path: Path) -> None:

@@ -17,6 +17,7 @@ import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
+MEMORY = ":memory:"  # begins the path of a database without files, as in SQLite and DuckDB
 FORMAT, CURRENT, LOCK, OPTIONS = "FORMAT", "CURRENT", "LOCK", "OPTIONS"
 HISTORY, UNFINISHED = "HISTORY", "UNFINISHED"
 API_KEYS = "keys.json"  # written by phantomdb/server/keys.py

@@ -14,7 +14,7 @@ event loop (awaited/driver.py). From the bottom up:
     pages.py, rows.py       results that come in pages
     statements.py, transactions.py, turns.py, documents.py, key_values.py, streams.py, files.py, loading.py,
     copying.py, upkeep.py, frontends.py   the operations
-    api.py                  the methods that both APIs have
+    api.py                  the methods that both APIs have, each derived from its definition in core/
     database.py, awaited/   connect(), blocking and for asyncio
     session.py, dbapi.py    connections of phantomdb.dbapi
     mongo.py, cluster.py    PyMongo's client; questions to all nodes of a cluster

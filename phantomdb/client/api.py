@@ -1,17 +1,40 @@
-"""The methods that the blocking and the awaited API have in common. Their Source decides whether they wait."""
+"""The methods that the blocking and the awaited API have in common. Their Source decides whether they wait.
+
+Each pairs its definition, which has the signature and the docstring, with the operation or the feed that travels.
+"""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, NoReturn
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, Self, TypeVar, cast
 
 from phantomdb.client import loading, statements, upkeep
 from phantomdb.client.pool import Pool
-from phantomdb.client.sources import Api, method
+from phantomdb.client.sources import Api, Method, method
+from phantomdb.client.streams import (
+    Feed,
+    GraphqlFeed,
+    LiveFeed,
+    NotificationFeed,
+    RemoteSubscription,
+    changes_feed,
+    keys_feed,
+)
 from phantomdb.client.transactions import Transaction
 from phantomdb.client.upkeep import EmbeddedOnly
+from phantomdb.core.database import Database
+from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.support.hints import DATABASE, missing
 from phantomdb.core.support.resource import Resource
+from phantomdb.core.support.signatures import Unbound, like, take_defaults
+from phantomdb.protocol.servers import Target
+
+if TYPE_CHECKING:
+    from phantomdb.client.awaited.streams import AsyncSubscription
+
+P = ParamSpec("P")
+T = TypeVar("T")
 
 # What a client lacks, and what to use instead.
 INSTEAD = {
@@ -33,8 +56,8 @@ class QueryMethods(Api, Resource):
     _pool: Pool
     __iter__ = None  # or Python would iterate by db[0], db[1], ...
 
-    sql, graphql = method(statements.sql), method(statements.graphql)
-    executemany = method(statements.executemany)
+    sql, graphql = method(Database.sql, statements.sql), method(Database.graphql, statements.graphql)
+    executemany = method(Database.executemany, statements.executemany)
 
     def frontend(self, name: str) -> Any:
         """The frontend `name` that is installed at the server, with the methods that it offers to clients."""
@@ -70,10 +93,48 @@ class TransactionMethods(QueryMethods):
         return self._source.commit_timestamp
 
 
+def _feed(
+    definition: Unbound[P, object], begin: Callable[..., Feed[T]]
+) -> Method[P, RemoteSubscription[T], AsyncSubscription[T]]:
+    """method(), for a subscription. `begin` is a class of feeds, or a function that makes one."""
+
+    def call(self: DatabaseMethods, /, *arguments: object, **named: object) -> object:
+        return self._subscription(begin(*arguments, **named).of(self))
+
+    function = vars(begin).get("__init__", begin)
+    function.__qualname__ = definition.__name__  # for the TypeError of a wrong argument
+    take_defaults(function, definition)
+    return cast("Method[P, RemoteSubscription[T], AsyncSubscription[T]]", like(definition)(call))
+
+
 class DatabaseMethods(QueryMethods):
-    load, outcome, stats = method(loading.load), method(upkeep.outcome), method(upkeep.stats)
-    sync, flush, compact = method(upkeep.sync), method(upkeep.flush), method(upkeep.compact)
-    verify, checkpoint = method(upkeep.verify), method(upkeep.checkpoint)
+    load, checkpoint = method(Database.load, loading.load), method(Database.checkpoint, upkeep.checkpoint)
+    sync, flush = method(Database.sync, upkeep.sync), method(Database.flush, upkeep.flush)
+    compact, verify = method(Database.compact, upkeep.compact), method(Database.verify, upkeep.verify)
+    stats, outcome = method(Database.stats, upkeep.stats), method(upkeep.outcome, upkeep.outcome)
+    live, subscribe = _feed(Database.live, LiveFeed), _feed(Database.subscribe, GraphqlFeed)
+    listen, watch = _feed(Database.listen, NotificationFeed), _feed(Database.watch, keys_feed)
+    if not TYPE_CHECKING:  # type checkers take the overloads from ChangeMethods
+        changes = _feed(Database.changes, changes_feed)
+
+    def _subscription(self, feed: Feed[T]) -> object:
+        raise NotImplementedError
+
+    def _of(self, target: Target) -> Self:
+        """Another client of the same API."""
+        raise NotImplementedError
+
+    def session(
+        self, name: str | None = None, *, role: AnyRole | None = None, claims: Mapping[str, object] | str | None = None
+    ) -> Self:
+        """A session on the database `name` with the rights of `role` and these claims, like Database.session(); close
+        it. The key must be the admin's, or that of a member of the role."""
+        return self._of(self._pool.target.on(name).acting(role, claims))
+
+    def _copy(self, /, *arguments: object, **named: object) -> Any:
+        from phantomdb.client.copying import copy
+
+        return self._source.run(copy, self.name, *arguments, **named)
 
     @property
     def path(self) -> str:

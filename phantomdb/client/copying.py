@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import tempfile
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Unpack
 
 from phantomdb.client.connection import Connection
 from phantomdb.client.files import download_part
@@ -17,6 +17,7 @@ from phantomdb.core.options import Options
 from phantomdb.core.storage.building import building
 from phantomdb.core.storage.file_names import API_KEYS, is_ours
 from phantomdb.core.storage.permissions import private_file
+from phantomdb.core.support.signatures import take_defaults
 from phantomdb.protocol.answers import Written
 
 if TYPE_CHECKING:
@@ -24,8 +25,17 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.timestamps import AsOf
 
 
-async def copy(connection: Connection, path: str, name: str, as_of: AsOf, options: OptionArguments) -> Database:
-    """Like Database.copy(), on this machine. `name` is that of the caller's database."""
+async def copy(
+    connection: Connection,
+    name: str,
+    /,
+    path: str | os.PathLike[str],
+    *,
+    as_of: AsOf,
+    **options: Unpack[OptionArguments],
+) -> Database:
+    """`name` is that of the caller's database."""
+    path = os.fspath(path)
     chosen, slowly = Options.named(options), connection.driver.slowly
     if path == MEMORY:
         with tempfile.TemporaryDirectory(dir=chosen.temporary_folder) as folder:
@@ -35,6 +45,9 @@ async def copy(connection: Connection, path: str, name: str, as_of: AsOf, option
         raise InvalidArgument(f"a copy in memory has no name: write copy(), not copy({path!r})")
     await _fetch(connection, os.path.abspath(path), as_of)
     return await slowly(partial(Database, path, chosen, name))
+
+
+take_defaults(copy, Database.copy)
 
 
 def _in_memory(folder: str, name: str, options: OptionArguments) -> Database:

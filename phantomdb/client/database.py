@@ -7,53 +7,39 @@ db = phantomdb.connect("phantomdb://127.0.0.1:8643")       a server: phantomdb s
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from sys import _getframe
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
 from phantomdb.client import api
 from phantomdb.client.api import INSTEAD
 from phantomdb.client.connection import Connection
 from phantomdb.client.key_values import RemoteKeyValue
 from phantomdb.client.pool import Pool
-from phantomdb.client.servers import MEMORY, target_of
-from phantomdb.client.statements import Parameters
+from phantomdb.client.servers import target_of
 from phantomdb.client.states import NONE
-from phantomdb.client.streams import (
-    ConsumerFeed,
-    GraphqlFeed,
-    LiveFeed,
-    NotificationFeed,
-    RemoteSubscription,
-    keys_feed,
-    rows_feed,
-)
+from phantomdb.client.streams import Feed, RemoteSubscription
 from phantomdb.client.threads import Threads
 from phantomdb.client.transactions import settings_now
 from phantomdb.client.turns import Attempts
 from phantomdb.client.upkeep import EmbeddedOnly, value_of
+from phantomdb.core.consumers.batches import ConsumerBatch
+from phantomdb.core.database import Database
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.roles import AnyRole
+from phantomdb.core.methods import ChangeMethods
+from phantomdb.core.query.result import Result
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, finished
 from phantomdb.core.support.generators import generator_of_block
 from phantomdb.core.support.savepoints import SavepointGuard
+from phantomdb.core.support.signatures import like
+from phantomdb.core.tables.changes import RowBatch
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
 
 if TYPE_CHECKING:
     from phantomdb.client.documents import RemoteDocuments
-    from phantomdb.core.consumers.batches import ConsumerBatch
-    from phantomdb.core.database import Database
-    from phantomdb.core.frontends.responses import GraphqlResponse
-    from phantomdb.core.notifications.messages import Notification
-    from phantomdb.core.options.arguments import OptionArguments
-    from phantomdb.core.query.live.queries import LiveUpdate
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.storage.feed import Batch
-    from phantomdb.core.storage.timestamps import AsOf
-    from phantomdb.core.tables.changes import RowBatch
     from phantomdb.frontends.document.collection import Collection
 
 __all__ = ["INSTEAD", "EmbeddedOnly", "RemoteDatabase", "RemoteTransaction", "RetryableConflict", "connect"]
@@ -154,7 +140,11 @@ class RemoteTransaction(api.TransactionMethods, _Collections):
         BLOCKING.finish(self._source.end(error))
 
 
-class RemoteDatabase(api.DatabaseMethods, _Collections):
+class RemoteDatabase(
+    api.DatabaseMethods,
+    _Collections,
+    ChangeMethods[RemoteSubscription[RowBatch], RemoteSubscription[ConsumerBatch[Result]]],
+):
     """Made by phantomdb.connect(). Threads may share it: each gets its own session."""
 
     _source: Threads
@@ -180,16 +170,15 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         timestamp: int = self._source.run(value_of, "timestamp")
         return timestamp
 
-    def session(
-        self, name: str | None = None, *, role: AnyRole | None = None, claims: Mapping[str, object] | str | None = None
-    ) -> RemoteDatabase:
-        """A session on the database `name` with the rights of `role` and these claims, like Database.session(); close
-        it. The key must be the admin's, or that of a member of the role."""
-        return RemoteDatabase(self._pool.target.on(name).acting(role, claims))
+    def _subscription(self, feed: Feed[T]) -> RemoteSubscription[T]:
+        return RemoteSubscription(self._pool, feed)
 
-    def transaction(self, *, isolation: Isolation = "serializable") -> RemoteTransaction:
-        """Begins a transaction, like Database.transaction(). That of a session() needs no block to have the session's
-        calls."""
+    def _of(self, target: Target) -> Self:
+        return cast("Self", RemoteDatabase(target))
+
+    @like(Database.transaction)
+    def transaction(self, *, isolation: Isolation) -> RemoteTransaction:
+        """That of a session() needs no block to have the session's calls."""
         transaction = RemoteTransaction(self._pool, self._source, isolation, self._settings_now())
         transaction._begin(has_block=self._pool.target.is_session)._source.awaits_exit = False
         return transaction
@@ -213,52 +202,6 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
                     BLOCKING.finish(transaction._source.limit_waits(patience_s))
                 return finished(function(transaction))
 
-    def live(self, text: str, parameters: Parameters = ()) -> RemoteSubscription[LiveUpdate]:
-        """The result of a SQL query, kept up to date, like Database.live()."""
-        return RemoteSubscription(self._pool, LiveFeed(text, parameters).of(self._source))
-
-    def subscribe(
-        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
-    ) -> RemoteSubscription[GraphqlResponse]:
-        """The responses of a GraphQL subscription, like Database.subscribe()."""
-        return RemoteSubscription(self._pool, GraphqlFeed(text, variables, operation_name).of(self._source))
-
-    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> RemoteSubscription[Batch]:
-        """Committed batches of keys and values, in commit order, like Database.watch()."""
-        return RemoteSubscription(self._pool, keys_feed(from_ts, timeout_s).of(self._source))
-
-    @overload
-    def changes(
-        self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
-    ) -> RemoteSubscription[RowBatch]: ...
-    @overload
-    def changes(
-        self,
-        tables: Iterable[str] | None = None,
-        since: int | None = None,
-        *,
-        timeout_s: float | None = None,
-        consumer: str,
-    ) -> RemoteSubscription[ConsumerBatch[Result]]: ...
-    def changes(
-        self,
-        tables: Iterable[str] | None = None,
-        since: int | None = None,
-        *,
-        timeout_s: float | None = None,
-        consumer: str | None = None,
-    ) -> RemoteSubscription[RowBatch] | RemoteSubscription[ConsumerBatch[Result]]:
-        """Commits that changed rows of tables, decoded, like Database.changes()."""
-        if consumer is not None:
-            return RemoteSubscription(
-                self._pool, ConsumerFeed(self, self.name, consumer, tables, since, timeout_s).of(self._source)
-            )
-        return RemoteSubscription(self._pool, rows_feed(tables, since, timeout_s).of(self._source))
-
-    def listen(self, *channels: str, timeout_s: float | None = None) -> RemoteSubscription[Notification]:
-        """The notifications of these channels from now on, like Database.listen()."""
-        return RemoteSubscription(self._pool, NotificationFeed(channels, timeout_s).of(self._source))
-
     def create_collection(self, name: str, **options: Any) -> Collection:
         collection: Collection = self.documents.create_collection(name, **options)
         return collection
@@ -267,13 +210,10 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         names: list[str] = self.documents.list_collection_names()
         return names
 
-    def copy(
-        self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
-    ) -> Database:
-        """Like Database.copy(). The copy is in this process, and all its files are fetched from the server."""
-        from phantomdb.client.copying import copy
-
-        database: Database = self._source.run(copy, os.fspath(path), self.name, as_of, options)
+    @like(Database.copy)
+    def copy(self, /, *arguments: object, **named: object) -> Database:
+        """The copy is in this process, and all its files are fetched from the server."""
+        database: Database = self._copy(*arguments, **named)
         return database
 
     def close(self) -> None:

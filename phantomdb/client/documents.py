@@ -186,13 +186,13 @@ class _Proxy(Api):
         named: Keywords,
         operation: Operation,
         *first: object,
-    ) -> Any:
+    ) -> object:
         source, arguments = self._located(definition, arguments, named)
         return source.apply(operation, (*first, self._target, definition.__name__, arguments, named), {})
 
     def _events(self, definition: Callable[..., object], arguments: Arguments, named: Keywords) -> EventFeed:
         _, *given = inspect.signature(definition).bind(self, *arguments, **named).arguments.items()
-        return EventFeed(self._target, **dict(given)).of(self._source)
+        return EventFeed(self._target, **dict(given)).of(self)
 
 
 def _shared(definition: Unbound[P, T]) -> Callable[[Callable[..., object]], Method[P, T, Steps[T]]]:

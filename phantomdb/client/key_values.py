@@ -13,9 +13,12 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, Only, Operation, Source, method
 from phantomdb.client.states import NONE, SessionState
 from phantomdb.client.upkeep import value_of
+from phantomdb.core import database
+from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import SnapshotClosed, TransactionClosed
-from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
+from phantomdb.core.storage.transactions import TransactionKeyValue
+from phantomdb.core.support.signatures import like
 from phantomdb.protocol.answers import Done
 from phantomdb.protocol.drivers import BLOCKING, Arguments, Keywords
 
@@ -70,13 +73,9 @@ class _TransactionScan(Iterator[Pair]):
 
 
 async def scan(
-    connection: Connection,
-    start: bytes | None = None,
-    stop: bytes | None = None,
-    reverse: bool = False,
-    limit: int | None = None,
+    connection: Connection, start: bytes | None, stop: bytes | None, reverse: bool, limit: int | None
 ) -> Any:
-    """The pairs of key and value in order, of one snapshot: an iterator, or a list if it is awaited."""
+    """In asyncio the result is a list."""
     pairs = await _pairs(connection, start, stop, reverse, limit)
     if connection.session.transaction is NONE:
         return await pairs.as_suits(connection)
@@ -84,7 +83,6 @@ async def scan(
 
 
 async def range_scan(connection: Connection, start: bytes | None, count: int) -> list[Pair]:
-    """The first `count` pairs with key >= start."""
     return await (await _pairs(connection, start, None, False, count)).listed(connection)
 
 
@@ -104,12 +102,12 @@ async def write(
     await files.call_in_bulk(connection, "kv", "write", checked)
 
 
-async def delete_range(connection: Connection, start: bytes | None = None, stop: bytes | None = None) -> None:
+async def delete_range(connection: Connection, start: bytes | None, stop: bytes | None) -> None:
     await connection.call("kv", "delete_range", _bound(start), _bound(stop))
 
 
-async def get_for_update(connection: Connection, key: bytes, *, timeout_s: float = LOCK_TIMEOUT_S) -> bytes | None:
-    """Only inside a transaction; like get_for_update() of phantomdb.open()."""
+async def get_for_update(connection: Connection, key: bytes, *, timeout_s: float) -> bytes | None:
+    """Only inside a transaction."""
     value: bytes | None = await value_of(connection, "kv", "get_for_update", _bytes(key), timeout_s)
     return value
 
@@ -117,7 +115,8 @@ async def get_for_update(connection: Connection, key: bytes, *, timeout_s: float
 class KeyReader(Api):
     """The read methods that `db.kv` and its snapshots share."""
 
-    get, multi_get, scan, range_scan = method(get), method(multi_get), method(scan), method(range_scan)
+    get, multi_get = method(KeySpace.get, get), method(KeySpace.multi_get, multi_get)
+    scan, range_scan = method(KeySpace.scan, scan), method(KeySpace.range_scan, range_scan)
 
 
 class KeyValue(KeyReader):
@@ -126,8 +125,10 @@ class KeyValue(KeyReader):
     def __init__(self, source: Source, pool: Pool | None = None) -> None:
         self._source, self._pool = source, pool
 
-    put, delete, write, delete_range = method(put), method(delete), method(write), method(delete_range)
-    get_for_update, compact = method(get_for_update), method(upkeep.compact)
+    put, delete = method(KeySpace.put, put), method(KeySpace.delete, delete)
+    write, delete_range = method(KeySpace.write, write), method(KeySpace.delete_range, delete_range)
+    get_for_update = method(TransactionKeyValue.get_for_update, get_for_update)
+    compact = method(database.KeyValue.compact, upkeep.compact)
 
     def _snapshot(self, as_of: AsOf) -> Snapshot:
         if self._pool is None:
@@ -169,8 +170,8 @@ class _Container(KeyReader):
 
 
 class RemoteKeyValue(KeyValue, _Container):
-    def snapshot(self, as_of: AsOf = None) -> RemoteSnapshot:
-        """The keyspace as of now, or as of an earlier time inside the retention window."""
+    @like(database.KeyValue.snapshot)
+    def snapshot(self, as_of: AsOf) -> RemoteSnapshot:
         return RemoteSnapshot(BLOCKING.finish(self._snapshot(as_of).open()))
 
 

@@ -25,13 +25,12 @@ async def load(
     /,
     table: str,
     data: object,
-    columns: Sequence[str] | None = None,
+    columns: Sequence[str] | None,
     *,
-    schema: str | None = None,
-    create: bool = False,
+    schema: str | None,
+    create: bool,
     **dialect: Unpack[DialectArguments],
 ) -> int:
-    """Adds the rows of an Arrow table or reader, a pandas or polars frame, or a file, like Database.load()."""
     if isinstance(data, str | os.PathLike):
         from phantomdb.core.files.files import opened
         from phantomdb.core.files.importing import load_job, loaded_rows

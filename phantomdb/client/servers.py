@@ -7,10 +7,10 @@ import re
 from collections.abc import Iterable
 
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.storage.file_names import MEMORY
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.servers import Server, Servers, Target, target_of_url
 
-MEMORY = ":memory:"  # prefix of the paths of in-memory databases
 # Host names, as programs pass them for other databases.
 HOST = re.compile(r"localhost|[\w.-]+:\d+|\d+\.\d+\.\d+\.\d+|\[?[\da-f]*::[\da-f:]*\]?")
 

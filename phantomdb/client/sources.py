@@ -1,18 +1,21 @@
 """Where a method gets its connection, and how one coroutine becomes a method of both the blocking and the awaited API.
 
-    async def get(connection, key): ...         an operation, written once
-    class KeyValue(Api):  get = method(get)     kv.get(key) waits, or gives a coroutine: its Source decides
+    async def get(connection, key): ...      an operation: what travels, and how
+    class KeyValue(Api):
+        get = method(KeySpace.get, get)      kv.get(key) waits, or gives a coroutine: its Source decides
+
+The signature, the defaults and the docstring are those of the method of phantomdb.open(), its definition.
 
 A Source is a thread's session (threads.py), a task's (awaited/tasks.py), a transaction, or one connection.
 """
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Callable
-from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import Any, ParamSpec, Protocol, TypeVar, cast, overload
 
 from phantomdb.client.connection import Connection
+from phantomdb.core.support.signatures import Unbound, like, take_defaults
 from phantomdb.protocol.drivers import Arguments, Keywords, Steps
 
 P = ParamSpec("P")
@@ -70,11 +73,14 @@ class Method(Protocol[P, Blocking_co, Awaited_co]):
     def __get__(self, instance: object, owner: type) -> Callable[P, Blocking_co]: ...
 
 
-def method(operation: Callable[Concatenate[Connection, P], Steps[T]]) -> Method[P, T, Steps[T]]:
-    """The operation as a method of an Api."""
+def method(definition: Unbound[P, object], operation: Callable[..., Steps[T]]) -> Method[P, T, Steps[T]]:
+    """The operation as a method of an Api, with the signature of its `definition`. A keyword that the operation lacks
+    does not travel: giving it raises TypeError."""
 
-    @functools.wraps(operation)
-    def call(self: Api, /, *arguments: object, **named: object) -> Any:
+    def call(self: Api, /, *arguments: object, **named: object) -> object:
         return self._source.apply(operation, arguments, named)
 
-    return cast("Method[P, T, Steps[T]]", call)
+    take_defaults(operation, definition)
+    if operation is not definition:
+        call.__doc__ = operation.__doc__
+    return cast("Method[P, T, Steps[T]]", like(definition)(call))

@@ -28,8 +28,7 @@ _ROUTED = (list, tuple, dict)  # parameters that are sent as they are
 _ABOUT_ROWS = re.compile(r"\s*(SELECT|WITH|INSERT|UPDATE|DELETE|MERGE|TABLE|DO)\b", re.IGNORECASE)
 
 
-async def sql(connection: Connection, text: str, parameters: Parameters = ()) -> Result:
-    """Runs SQL, like Database.sql()."""
+async def sql(connection: Connection, text: str, parameters: Parameters) -> Result:
     if (routes := connection.routes) is None or not routes.are_used:
         return await _sql(connection, text, parameters)
     if isinstance(parameters, _ROUTED) and parameters:
@@ -140,7 +139,6 @@ async def many(connection: Connection, text: str, parameters: Sequence[Parameter
 
 
 async def executemany(connection: Connection, text: str, rows: Iterable[Parameters]) -> Result:
-    """Runs a change for each row of parameters, like Database.executemany()."""
     rows = list(rows)
     files.refuse_readers(text, rows, "executemany", "run the statement for each row")
     if (routes := connection.routes) is not None and routes.are_used and rows and isinstance(rows[0], _ROUTED):
@@ -169,9 +167,8 @@ async def whole_result(connection: Connection, answer: Rows) -> Result:
 
 
 async def graphql(
-    connection: Connection, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
+    connection: Connection, text: str, variables: Mapping[str, object] | None, operation_name: str | None
 ) -> GraphqlResponse:
-    """Runs a GraphQL operation, like Database.graphql()."""
     response = response_of(Done.of(await connection.call("graphql", text, variables, operation_name)).value)
     return watched(text, response, connection.unread) if connection.session.transaction is BEGUN else response
 

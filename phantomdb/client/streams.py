@@ -11,7 +11,7 @@ from typing import Any, Generic, Self, TypeVar
 
 from phantomdb.client.connection import LOSSES_MAX, Connection
 from phantomdb.client.pool import Pool
-from phantomdb.client.sources import Only, Source
+from phantomdb.client.sources import Api, Only
 from phantomdb.client.statements import response_of
 from phantomdb.client.states import NONE
 from phantomdb.client.transactions import settings_now
@@ -64,9 +64,9 @@ class Feed(Generic[T]):
     def describe(self, about: tuple[Sequence[str], Sequence[list[object]]]) -> None:
         """Takes the description of the items, which the server sends again beside an item once it has changed."""
 
-    def of(self, source: Source) -> Self:
-        """Gives the feed the role and settings that it inherits from its caller."""
-        self._settings, caller = source.inherited(), source.current
+    def of(self, owner: Api) -> Self:
+        """Gives the feed the role and settings that it inherits from the caller of a method of `owner`."""
+        self._settings, caller = owner._source.inherited(), owner._source.current
         self._caller = None if caller is None or caller.session.transaction is NONE else caller
         return self
 
@@ -204,18 +204,14 @@ class ConsumerFeed(Feed[ConsumerBatch[R]]):
     """The batches of a consumer. After a lost connection the server begins at the stored position again, so those that
     the program has got are passed over."""
 
-    def __init__(
-        self,
-        source: RunsSql[R],
-        database: str,
-        name: str,
-        tables: Iterable[str] | None,
-        since: int | None,
-        timeout_s: float | None,
-    ) -> None:
+    def __init__(self, name: str, tables: list[str] | None, since: int | None, timeout_s: float | None) -> None:
         super().__init__(timeout_s)
-        self._source, self._name, self._tables = source, name, None if tables is None else list(tables)
-        self._database, self._since = database, since
+        self._name, self._tables, self._since = name, tables, since
+
+    def of(self, owner: Any) -> Self:
+        self._source: RunsSql[R] = owner  # for ack()
+        self._database: str = owner.name
+        return super().of(owner)
 
     async def subscribe(self, connection: Connection) -> int:
         since = self.position or self._since
@@ -233,18 +229,23 @@ class ConsumerFeed(Feed[ConsumerBatch[R]]):
         return ConsumerBatch(*row_batch_of(item), self._name, self._database, self._source)
 
 
-def keys_feed(since: int | None, timeout_s: float | None) -> CommitFeed[Batch]:
-    return CommitFeed(("watch",), since, batch_of, timeout_s)
+def keys_feed(from_ts: int | None, *, timeout_s: float | None) -> Feed[Batch]:
+    return CommitFeed(("watch",), from_ts, batch_of, timeout_s)
 
 
-def rows_feed(tables: Iterable[str] | None, since: int | None, timeout_s: float | None) -> CommitFeed[RowBatch]:
-    return RowFeed(("changes", None if tables is None else list(tables)), since, row_batch_of, timeout_s)
+def changes_feed(
+    tables: Iterable[str] | None, since: int | None, *, timeout_s: float | None, consumer: str | None
+) -> Feed[RowBatch] | Feed[ConsumerBatch[object]]:
+    tables = None if tables is None else list(tables)
+    if consumer is None:
+        return RowFeed(("changes", tables), since, row_batch_of, timeout_s)
+    return ConsumerFeed(consumer, tables, since, timeout_s)
 
 
 class NotificationFeed(CommitFeed[Notification]):
     """An item of the server has several notifications, which are handed out one by one."""
 
-    def __init__(self, channels: Iterable[str], timeout_s: float | None) -> None:
+    def __init__(self, *channels: str, timeout_s: float | None) -> None:
         super().__init__(("notifications", list(channels)), None, self._first_of, timeout_s)
         self._left: deque[Notification] = deque()
 

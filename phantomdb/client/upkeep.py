@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
 from typing import Any
 
 from phantomdb.client.connection import Connection
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.timestamps import AsOf
 from phantomdb.protocol.answers import Done
+
+_Path = str | os.PathLike[str]
 
 
 class EmbeddedOnly(PhantomError, AttributeError):
@@ -31,42 +32,30 @@ async def outcome(connection: Connection, identity: str) -> bool:
 
 
 async def stats(connection: Connection) -> dict[str, Any]:
-    """Statistics of the server's database."""
     statistics: dict[str, Any] = await value_of(connection, "database", "stats")
     return statistics
 
 
 async def sync(connection: Connection) -> None:
-    """Returns when all commits are on the disk."""
     await connection.call("database", "sync")
 
 
 async def flush(connection: Connection) -> None:
-    """Writes what is in memory to tables."""
     await connection.call("database", "flush")
 
 
 async def compact(connection: Connection) -> None:
-    """Merges everything into the bottom level."""
     await connection.call("database", "compact")
 
 
-async def verify(connection: Connection, progress: Callable[[str, int, int], object] | None = None) -> dict[str, int]:
-    """Checks all files, like Database.verify()."""
+async def verify(connection: Connection, progress: object) -> dict[str, int]:
     if progress is not None:
         raise EmbeddedOnly("verify() cannot report progress here; `phantomdb verify` shows it")
     counts: dict[str, int] = await value_of(connection, "database", "verify")
     return counts
 
 
-async def checkpoint(
-    connection: Connection,
-    path: str | os.PathLike[str],
-    since: str | os.PathLike[str] | None = None,
-    as_of: AsOf = None,
-    link: bool = False,
-) -> None:
-    """Backs the database up, as it is now or was at `as_of`, to `path` on the server's machine. `since` is an earlier
-    backup there, whose files it shares. With `link` it shares the database's files, and checks nothing."""
+async def checkpoint(connection: Connection, path: _Path, since: _Path | None, as_of: AsOf, link: bool) -> None:
+    """The folders are on the server's machine."""
     arguments = [os.path.abspath(os.fspath(path)), since and os.path.abspath(os.fspath(since)), as_of]
     await connection.call("database", "checkpoint", *arguments, *([True] if link else []))

@@ -90,6 +90,29 @@ def test_all_languages_see_the_same_rows(either):
         either.sql(ADD, [5, "again"])
 
 
+def test_keys_take_their_arguments_by_name(either):
+    def use(kv):
+        kv.delete_range()
+        kv.write(pairs={b"a": b"1", b"b": b"2"})
+        kv.put(key=b"c", value=b"3")
+        kv.put(b"d", b"4")
+        kv.delete(key=b"a")
+        kv.delete_range(start=b"d")
+        assert (kv.get(key=b"b"), kv.multi_get(keys=[b"a", b"d"])) == (b"2", [None, None])
+        assert list(kv.scan(reverse=True, limit=1)) == list(kv.scan(start=b"c")) == [(b"c", b"3")]
+
+    use(either.kv)
+    with either.transaction() as txn:
+        use(txn.kv)
+        assert txn.kv.get_for_update(key=b"c", timeout_s=1) == b"3"
+
+
+@pytest.mark.parametrize("name", ["changes", "listen", "live", "subscribe", "watch"])
+def test_an_unknown_keyword_is_refused_by_its_name(either, name):
+    with pytest.raises(TypeError, match=rf"{name}\(\) got an unexpected keyword argument 'timeout'"):
+        getattr(either, name)(*{"live": [SEEN], "subscribe": [""]}.get(name, []), timeout=1)
+
+
 def test_a_transaction_spans_all_languages(db, either):
     def work(txn):
         txn.sql(ADD, [3, "cy"])

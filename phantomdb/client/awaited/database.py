@@ -10,12 +10,11 @@ When a task is cancelled, the server stops its running call, and rolls back its 
 
 from __future__ import annotations
 
-import os
-from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator, Iterable, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator
 from contextlib import AbstractAsyncContextManager
 from sys import _getframe
 from types import FrameType, TracebackType
-from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar, cast
 
 from phantomdb.client import api, statements
 from phantomdb.client.awaited.driver import ASYNCIO
@@ -25,38 +24,34 @@ from phantomdb.client.awaited.transactions import AwaitedTransaction
 from phantomdb.client.connection import Connection
 from phantomdb.client.key_values import KeyReader, KeyValue, RemoteSnapshot, Snapshot
 from phantomdb.client.pool import Pool
-from phantomdb.client.servers import MEMORY
 from phantomdb.client.sources import Awaited
 from phantomdb.client.statements import Parameters
-from phantomdb.client.streams import ConsumerFeed, GraphqlFeed, LiveFeed, NotificationFeed, keys_feed, rows_feed
+from phantomdb.client.streams import Feed
 from phantomdb.client.transactions import settings_now
 from phantomdb.client.turns import Attempts
 from phantomdb.client.upkeep import value_of
-from phantomdb.core.query.result import Row
-from phantomdb.core.roles import AnyRole
+from phantomdb.core import database
+from phantomdb.core.consumers.batches import ConsumerBatch
+from phantomdb.core.database import Database
+from phantomdb.core.methods import ChangeMethods
+from phantomdb.core.query.result import Result, Row
 from phantomdb.core.storage.timestamps import AsOf
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation
 from phantomdb.core.support.generators import generator_of_block
+from phantomdb.core.support.signatures import like
+from phantomdb.core.tables.changes import RowBatch
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
 
 if TYPE_CHECKING:
     from phantomdb.client.awaited.documents import AsyncCollection, AsyncDocuments
-    from phantomdb.core.consumers.batches import ConsumerBatch
-    from phantomdb.core.database import Database
-    from phantomdb.core.frontends.responses import GraphqlResponse
-    from phantomdb.core.notifications.messages import Notification
-    from phantomdb.core.options.arguments import OptionArguments
-    from phantomdb.core.query.live.queries import LiveUpdate
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.storage.feed import Batch
-    from phantomdb.core.tables.changes import RowBatch
 
 T = TypeVar("T")
 
 
 class AsyncKeyValue(KeyValue, Awaited):
-    def snapshot(self, as_of: AsOf = None) -> AsyncSnapshot:
+    @like(database.KeyValue.snapshot)
+    def snapshot(self, as_of: AsOf) -> AsyncSnapshot:
         """async with db.kv.snapshot() as snapshot: await snapshot.get(key)"""
         return AsyncSnapshot(self._snapshot(as_of))
 
@@ -168,7 +163,11 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
         await self._source.end(error)
 
 
-class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
+class AsyncDatabase(
+    api.DatabaseMethods,
+    _QueryMethods,
+    ChangeMethods[AsyncSubscription[RowBatch], AsyncSubscription[ConsumerBatch[Awaitable[Result]]]],
+):
     """Made by phantomdb.aio.connect(); use it with `async with`. Tasks may share it: each gets its own session.
     `awaited` makes such an object for a copy, which takes a server: that is above this package."""
 
@@ -203,13 +202,15 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
         timestamp: Awaitable[int] = self._source.run(value_of, "timestamp")
         return timestamp
 
-    def session(
-        self, name: str | None = None, *, role: AnyRole | None = None, claims: Mapping[str, object] | str | None = None
-    ) -> AsyncDatabase:
-        """async with db.session(role="member", claims={...}) as user: as for phantomdb.connect()."""
-        return AsyncDatabase(self._pool.target.on(name).acting(role, claims), self._awaited)
+    def _subscription(self, feed: Feed[T]) -> AsyncSubscription[T]:
+        return AsyncSubscription(feed, self._pool)
 
-    def transaction(self, *, isolation: Isolation = "serializable") -> AsyncTransaction:
+    def _of(self, target: Target) -> Self:
+        return cast("Self", AsyncDatabase(target, self._awaited))
+
+    @like(Database.transaction)
+    def transaction(self, *, isolation: Isolation) -> AsyncTransaction:
+        """async with db.transaction() as txn: ..."""
         return AsyncTransaction(self._pool, self._source, isolation)
 
     def run(
@@ -243,58 +244,10 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
                         await transaction._source.limit_waits(patience_s)
                     return await function(transaction)
 
-    def live(self, text: str, parameters: Parameters = ()) -> AsyncSubscription[LiveUpdate]:
-        """async for update in db.live("SELECT ...")"""
-        return AsyncSubscription(LiveFeed(text, parameters).of(self._source), self._pool)
-
-    def subscribe(
-        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
-    ) -> AsyncSubscription[GraphqlResponse]:
-        """async for response in db.subscribe("subscription { ... }")"""
-        return AsyncSubscription(GraphqlFeed(text, variables, operation_name).of(self._source), self._pool)
-
-    @overload
-    def changes(
-        self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
-    ) -> AsyncSubscription[RowBatch]: ...
-    @overload
-    def changes(
-        self,
-        tables: Iterable[str] | None = None,
-        since: int | None = None,
-        *,
-        timeout_s: float | None = None,
-        consumer: str,
-    ) -> AsyncSubscription[ConsumerBatch[Awaitable[Result]]]: ...
-    def changes(
-        self,
-        tables: Iterable[str] | None = None,
-        since: int | None = None,
-        *,
-        timeout_s: float | None = None,
-        consumer: str | None = None,
-    ) -> AsyncSubscription[RowBatch] | AsyncSubscription[ConsumerBatch[Awaitable[Result]]]:
-        """async with db.changes(["job"]) as feed: it has all commits from then on."""
-        if consumer is not None:
-            feed: ConsumerFeed[Awaitable[Result]] = ConsumerFeed(self, self.name, consumer, tables, since, timeout_s)
-            return AsyncSubscription(feed.of(self._source), self._pool)
-        return AsyncSubscription(rows_feed(tables, since, timeout_s).of(self._source), self._pool)
-
-    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> AsyncSubscription[Batch]:
-        return AsyncSubscription(keys_feed(from_ts, timeout_s).of(self._source), self._pool)
-
-    def listen(self, *channels: str, timeout_s: float | None = None) -> AsyncSubscription[Notification]:
-        """async with db.listen("jobs") as jobs: async for notification in jobs"""
-        return AsyncSubscription(NotificationFeed(channels, timeout_s).of(self._source), self._pool)
-
-    async def copy(
-        self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
-    ) -> AsyncDatabase:
-        """async with await db.copy() as copy: like copy() of phantomdb.connect()."""
-        from phantomdb.client.copying import copy
-
-        database = await self._source.run(copy, os.fspath(path), self.name, as_of, options)
-        return await self._awaited(database).__aenter__()
+    @like(Database.copy)
+    async def copy(self, /, *arguments: object, **named: object) -> AsyncDatabase:
+        """async with await db.copy() as copy: ..."""
+        return await self._awaited(await self._copy(*arguments, **named)).__aenter__()
 
     async def create_collection(self, name: str, **options: Any) -> AsyncCollection:
         collection: AsyncCollection = await self.documents.create_collection(name, **options)

@@ -6,20 +6,16 @@ So the event loop never waits for the engine, and sessions, cancellation and fee
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, NoReturn, Self, Unpack
+from typing import TYPE_CHECKING, Any, NoReturn, Self
 
 from msgspec.structs import replace
 
 from phantomdb.client.awaited.database import AsyncDatabase
-from phantomdb.client.servers import MEMORY, target_of
-
-if TYPE_CHECKING:
-    from phantomdb.core.database import Database
-    from phantomdb.core.options.arguments import OptionArguments
-    from phantomdb.core.storage.timestamps import AsOf
+from phantomdb.client.servers import target_of
+from phantomdb.core.database import Database
+from phantomdb.core.support.signatures import like
 
 
 class OpenedDatabase(AsyncDatabase):
@@ -61,11 +57,10 @@ class OpenedDatabase(AsyncDatabase):
             self._pool.hang_up()
             await asyncio.to_thread(self.embedded.close)
 
-    async def copy(
-        self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
-    ) -> AsyncDatabase:
-        """async with await db.copy() as copy: like copy() of phantomdb.open()."""
-        return await OpenedDatabase(partial(self.embedded.copy, path, as_of=as_of, **options), self._serve).__aenter__()
+    @like(Database.copy)
+    async def copy(self, /, *arguments: Any, **named: Any) -> AsyncDatabase:
+        """async with await db.copy() as copy: ..."""
+        return await OpenedDatabase(partial(self.embedded.copy, *arguments, **named), self._serve).__aenter__()
 
     if not TYPE_CHECKING:  # else a type checker would accept any name
 
