@@ -188,7 +188,7 @@ CHANGE = "UPDATE item SET name = 'two'"
         (CHANGE, "COMMIT"),
         ("SELECT 1; COMMIT",),
         (f"{CHANGE}; COMMIT; SELECT 1",),
-        ("COMMIT; BEGIN", CHANGE),
+        (f"{CHANGE}; COMMIT AND CHAIN",),
     ],
     ids=str,
 )
@@ -212,6 +212,22 @@ def test_a_repeated_rollback_is_answered_as_rolled_back(serve: Serve, texts: tup
         "rolled_back",
         "not_found",
     ]
+
+
+@pytest.mark.parametrize("end", ["COMMIT AND CHAIN", "COMMIT; BEGIN", "ROLLBACK AND CHAIN", "ROLLBACK; BEGIN"])
+def test_a_token_does_not_pass_to_the_next_transaction(serve: Serve, end: str) -> None:
+    server = serve()
+    client = server.client(Http).http
+    token = client.post("/transactions").json()["transaction"]
+
+    def code_of(text: str) -> str:
+        return client.post("/sql", json={"sql": text}, headers={"phantom-transaction": token}).json()["error"]["code"]
+
+    assert code_of(f"{CHANGE}; {end}; DELETE FROM item") == "invalid_transaction_state"
+    assert code_of("SELECT 1") == "not_found"
+    is_committed = end.startswith("COMMIT")
+    assert client.post(f"/transactions/{token}/commit").status_code == (200 if is_committed else 404)
+    assert server.db.sql("SELECT name = 'two' FROM item").fetchall() == [(is_committed,)]
 
 
 def test_a_repeated_failed_commit_fails_again(serve: Serve) -> None:

@@ -53,6 +53,11 @@ class OpenTransaction:
     token: str
     outcome: Outcome = "rolled_back"  # if the transaction were over now
 
+    @property
+    def is_open(self) -> bool:
+        """A token stands for one transaction, so that its outcome is that of all its writes."""
+        return self.session.in_transaction and self.session.commits is self
+
     def begin(self) -> None:
         """The transactions of statements after its end are not the token's."""
         if not self.session.in_transaction:
@@ -111,7 +116,7 @@ class Transactions:
     def give_back(self, lease: Lease[OpenTransaction]) -> None:
         """The request has ended, and maybe the transaction with it."""
         transaction = lease.value
-        if not transaction.session.in_transaction:
+        if not transaction.is_open:
             if transaction.outcome is not None:
                 self._outcomes.put((transaction.token, lease.caller), transaction.outcome)
             self.leases.end(lease.name)

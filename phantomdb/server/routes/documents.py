@@ -226,7 +226,6 @@ def write(
     media_type: str,
     session: Session,
     file: Pieces,
-    _is_alone: bool = True,
 ) -> None:
     cursor = call_method(session, collection, method, arguments)
     try:

@@ -24,6 +24,7 @@ from phantomdb.core.values.casts import writer
 from phantomdb.core.values.json_outputs import encode, json_converter
 from phantomdb.core.values.outputs import Converter, row_converter
 from phantomdb.server.requests.execution import Execution
+from phantomdb.server.requests.transactions import OpenTransaction
 from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
@@ -135,13 +136,13 @@ async def _offer(call: Call[Statement], offer: Callable[[int, bool], None]) -> N
         offer(destination.hash_slot, destination.only_reads)
 
 
-def _run(session: Session, body: Statement, is_alone: bool, use: Callable[[RowStream], T]) -> T:
+def _run(session: Session, body: Statement, use: Callable[[RowStream], T]) -> T:
     """Run the statements, and return `use` of the last one's result."""
 
     def checked(rows: RowStream) -> T:
-        if is_alone and session.in_transaction:
+        if session.in_transaction and not isinstance(session.commits, OpenTransaction):
             raise InvalidTransactionState(
-                "the transaction was left open, and has been rolled back; one that is to last"
+                "a transaction that this text began was left open, and has been rolled back; one that is to last"
                 " longer than a request begins with POST /transactions"
             )
         return use(rows)
@@ -185,14 +186,14 @@ def _paged(body: Statement) -> Callable[[Session, Pages, Callable[[bytes], None]
                 give(page)
                 started, number = time.perf_counter(), number + 1
 
-        return _run(session, body, pages.is_alone, use)
+        return _run(session, body, use)
 
     return work
 
 
 async def _stream(call: Call[Statement], media_type: str) -> Response:
-    def write(session: Session, file: Pieces, is_alone: bool) -> None:
-        _run(session, call.body, is_alone, lambda rows: write_rows(rows, file, media_type))
+    def write(session: Session, file: Pieces) -> None:
+        _run(session, call.body, lambda rows: write_rows(rows, file, media_type))
 
     return await streamed(call, media_type, write)
 

@@ -93,12 +93,12 @@ def write_rows(rows: RowStream, file: Pieces, media_type: str) -> None:
         transfer(rows, cast("IO[bytes]", file), file_format)
 
 
-async def streamed(call: Call[Any], media_type: str, write: Callable[[Session, Pieces, bool], None]) -> Response:
-    """Calls `write(session, file, is_alone)`; `is_alone` means outside a client's transaction."""
+async def streamed(call: Call[Any], media_type: str, write: Callable[[Session, Pieces], None]) -> Response:
+    """Answers with what `write(session, file)` writes, piece by piece."""
 
     def work(session: Session, give: Callable[[bytes], None]) -> bytes:
         file = Pieces(give)
-        write(session, file, flow.execution.lease is None)
+        write(session, file)
         return file.rest()
 
     service, caller = call.service, call.service.caller(call.request)

@@ -85,7 +85,6 @@ async def commit(call: Call[None]) -> Response:
 
     def work(transaction: OpenTransaction) -> None:
         session = transaction.session
-        session.commits, transaction.outcome = transaction, "rolled_back"
         try:
             if session.transaction_state.is_failed:
                 session.rollback()

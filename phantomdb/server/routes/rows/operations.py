@@ -88,7 +88,7 @@ def _page(limit: int, bytes_max: int, rows: Iterator[GridRow]) -> tuple[list[Gri
 async def read(call: Call[Read]) -> Response:
     if (media_type := wanted(call.request.headers.get("accept", ""), MEDIA_TYPES)) is not None:
 
-        def write(session: Session, file: Pieces, _is_alone: bool) -> None:
+        def write(session: Session, file: Pieces) -> None:
             with _reading(session, call.body) as rows:
                 rows.write(call.body, file, media_type)
 
