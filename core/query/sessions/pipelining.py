@@ -40,9 +40,10 @@ class Pipeline(Speculation):
         else:
             core, must_wait = transaction, False
         has_writes = core.write_count > 0
-        if has_writes and must_wait:
+        if not has_writes:
+            transaction.commit()
+        elif must_wait or not self.log_commit(core):  # which leaves a commit that is large, or would have to wait
             step_aside()
-        if must_wait or not (has_writes and self.log_commit(core)):
             transaction.commit()
         self.has_written |= has_writes
 

@@ -164,6 +164,13 @@ def test_what_after_commit_writes_is_durable_when_its_call_returns():
         assert client.graphql("mutation { add }") and syncs[1] > syncs[0]
 
 
+def test_a_commit_that_is_too_large_for_a_group_holds_up_nobody(shop):
+    with shop.disk.holding_syncs():
+        large = logged(shop, RUN, text="INSERT INTO post SELECT n, n FROM generate_series(5001, 9000) n")
+        small = logged(shop, TAKE)
+    assert (large.result(), small.result()) == (None, 98)
+
+
 def test_what_has_read_a_commit_fails_with_it(shop):
     with shop.disk.holding_syncs():
         answers = [
