@@ -132,7 +132,7 @@ class Handler:
     def wait(self, database: Database, deadline: float) -> None:
         """Returns once the consumer has passed all changes so far. Raises TimeoutError at the monotonic deadline."""
         with database.session(self.database) as session:
-            with session.changes(self.tables, None, 0, consumer=self.name) as feed:
+            with session.changes(self.tables, timeout_s=0, consumer=self.name) as feed:
                 last = max((batch.timestamp for batch in feed if batch.changes), default=0)
             while session.sql("SELECT position < ? FROM pg_consumers WHERE name = ?", [last, self.name]).scalar():
                 if time.monotonic() > deadline:

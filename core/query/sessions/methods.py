@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class ProgramSession(SessionMethods, Session):  # type: ignore[misc]
+class ProgramSession(SessionMethods, Session):
     """Has the methods of Database for queries, transactions and feeds, each with the session's role and settings. One
     thread at a time may use it."""
 

@@ -216,8 +216,6 @@ class Session(SessionState):
         stream: ChangeStream = _access("changes").GuardedChanges(own, ids, since, timeout_s, has_definitions)
         return stream
 
-    changes = change_stream  # as server/node/streams.py calls it; a ProgramSession has that of Database
-
     def nested(
         self,
         rows: RowTransaction,

@@ -77,7 +77,7 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
             database, begun.next, begun.close, lambda: begun.is_closed, attrgetter("json"), about=begun.is_live_query
         )
     if kind == "changes":
-        changes = session.changes(*arguments)
+        changes = session.change_stream(*arguments)
         changes._form = document_rows
         return Stream(database, changes.next, changes.close, lambda: changes.is_closed, _row_batch, int)
     if kind == "consumer":
