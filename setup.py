@@ -85,6 +85,8 @@ else:
 # again to compile, and runs about 2 % faster.
 SEARCH = "phantomdb.core._ext.search."
 KERNELS = SEARCH + "vector_", SEARCH + "bm25", SEARCH + "postings"
+# What the engine does for each key is many small functions, which only -O2 inlines.
+STEPS = tuple(f"phantomdb.core._ext.storage.{name}" for name in ("cursors.", "sstable.", "memtable.", "tree.view"))
 SAME_FLOATS = ["-ffp-contract=off", "-fno-math-errno"]  # every processor gives the same bytes: see distances.h
 LINK = ["-pthread"]
 if SANITIZER:
@@ -110,6 +112,7 @@ def extensions() -> list[Extension]:
             include_dirs=sorted({str(header.parent) for header in used}),
             extra_compile_args=COMPILE
             + (["-O3"] if name.startswith(KERNELS) and not CHECKED else [])
+            + (["-O2"] if name.startswith(STEPS) and not CHECKED else [])
             + (SAME_FLOATS if name.startswith(SEARCH) else []),
             extra_link_args=LINK,
             libraries=["pthread", "dl"],

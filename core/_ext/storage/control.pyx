@@ -629,7 +629,8 @@ cdef class EngineControl:
                 memtable_entries += memtable.entry_count
                 memtable_count += 1
         counters = {
-            "commits": engine.commits, "bytes_written": engine.bytes_written, "stall_ns": engine.stall_ns,
+            "commits": engine.commits, "bytes_written": engine.bytes_written,
+            "stall_ns": engine.stall_ns + engine.log.stall_ns,
             "memtables": memtable_count, "memtable_bytes": memtable_used, "memtable_entries": memtable_entries,
             "log_bytes": log_bytes(engine.log), "log_end_lsn": log_end_lsn(engine.log),
             "log_durable_lsn": log_durable_lsn(engine.log), "delay_ns_per_kib": engine.delay_ns_per_kib,

@@ -27,9 +27,8 @@ from .hashing cimport key_hash
 from .late cimport LATE_HASH_PREFIX, late_add_room, late_note, late_timestamp
 from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS
 from .log.writer cimport log_append, log_close, log_current_segment, log_end_lsn, log_wait_durable
-from .memtable.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_defer_order,
-                                 memtable_entry_bytes, memtable_insert, memtable_new, memtable_prefetch,
-                                 memtable_release)
+from .memtable.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_entry_bytes,
+                                 memtable_insert, memtable_new, memtable_prefetch, memtable_release)
 from .platform cimport (add_u32, add_u64, condition_broadcast, condition_destroy,
                         condition_init, condition_wait_ms, full_fence, load_u32, load_u64, monotonic_ns,
                         mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, sleep_us, store_ptr,
@@ -88,6 +87,13 @@ cdef int _await_durable(Engine engine, uint64_t ts) noexcept with gil:
             add_u32(&engine.finishing, 1)
         mutex_unlock(&engine.commit_mutex)
         return status or engine.finish_commit(ts, end_lsn)
+
+
+cdef void _stall(Engine engine) noexcept nogil:
+    """Commit lock held, and released meanwhile. Waits a while for what keeps a commit from its memtable to end."""
+    cdef uint64_t began = monotonic_ns()
+    condition_wait_ms(&engine.room_condition, &engine.commit_mutex, 100)
+    engine.stall_ns += monotonic_ns() - began
 
 
 cdef bint _is_open_snapshot(Engine engine, uint64_t ts) noexcept nogil:
@@ -242,8 +248,6 @@ cdef class Engine:
             return fail(NO_MEMORY, "memtable", NULL, <uint64_t> NO_OFFSET)
         fresh.first_value_file = <uint64_t> -1              # it points into no value file yet
         fresh.first_log_segment = log_current_segment(self.log) if self.log != NULL else 0
-        if self.log == NULL:                                # recovery sorts once, at its end
-            memtable_defer_order(fresh)
         view = view_with_memtable(self.view, partition, fresh)
         memtable_release(fresh)                             # the view holds it now
         if view == NULL:
@@ -256,7 +260,7 @@ cdef class Engine:
         """Commit lock held. 0: the active memtable has room. BUSY: the caller must retry; it has waited, if allowed."""
         cdef Partition *partition = &self.view.partitions[partition_index]
         cdef Memtable *active = partition.memtables[0]
-        cdef uint64_t capacity = self.memtable_bytes, total_bytes, bytes_max, began
+        cdef uint64_t capacity = self.memtable_bytes, total_bytes, bytes_max
         cdef uint32_t i
         cdef int status
         if active.used + bytes_needed <= active.capacity:
@@ -282,10 +286,8 @@ cdef class Engine:
                             <uint64_t> NO_OFFSET)
             if not may_wait:
                 return BUSY
-            began = monotonic_ns()
             self.wake(WORK_FLUSH)
-            condition_wait_ms(&self.room_condition, &self.commit_mutex, 100)
-            self.stall_ns += monotonic_ns() - began
+            _stall(self)
             return BUSY                                     # the state may have changed: retry
         return self._rotate(partition_index, capacity)
 
@@ -403,7 +405,7 @@ cdef class Engine:
                 if self.quorum != NULL and not self.quorum.leads:
                     return fail(NOT_LEADER, NULL, NULL, <uint64_t> NO_OFFSET)
                 if may_wait:
-                    condition_wait_ms(&self.room_condition, &self.commit_mutex, 100)
+                    _stall(self)
                 status = BUSY
             if status == 0:
                 status = self._room_for_batch(payload, size, may_wait)
@@ -629,11 +631,10 @@ cdef class Engine:
         if self.delay_debt_ns <= DELAY_GRAIN_NS:
             return
         mutex_lock(&self.commit_mutex)
-        debt = self.delay_debt_ns
+        debt = min(self.delay_debt_ns, <uint64_t> 100 * DELAY_GRAIN_NS)
         self.delay_debt_ns = 0
+        self.stall_ns += debt
         mutex_unlock(&self.commit_mutex)
-        if debt > 100 * DELAY_GRAIN_NS:
-            debt = 100 * DELAY_GRAIN_NS
         if debt:
             sleep_us(debt // 1000)
 

@@ -378,6 +378,20 @@ def test_of_equal_tombstones_only_those_stay_that_a_reader_tells_apart(shop: Sho
     assert shop.read(result)[0].tombstones == needed
 
 
+@pytest.mark.parametrize("seed", range(12))
+def test_versions_stay_by_the_rule_under_many_tombstones(shop: Shop, seed: int) -> None:
+    """Enough of them for an index. Each has a time and a range of its own, so none replaces another."""
+    chance = random.Random(seed)
+    ranges = chance.sample([(low, high) for at, low in enumerate(BOUNDS) for high in BOUNDS[at + 1 : at + 5]], 40)
+    tombstones = [(*bounds, ts) for bounds, ts in zip(ranges, chance.sample(range(1, 200), 40), strict=True)]
+    data = Data([(key, ts, PUT, b"%d" % ts) for key in KEYS for ts in chance.sample(range(1, 200), 6)], tombstones)
+    snapshots, horizon = chance.sample(range(1, 220), seed % 4), chance.randrange(100, 260)
+    deeper = [(b"c", b"d")] if seed % 2 else []
+    result = shop.write([shop.memtable(data)], snapshots=snapshots, horizon=horizon, deeper=deeper)
+    rows = [row for table in shop.read(result) for row in table.rows]
+    assert rows == expected_rows([data], tombstones, snapshots, horizon, deeper)
+
+
 def test_tombstones_are_joined_only_where_they_touch_and_have_one_time() -> None:
     pieces = [(b"a", b"c", 1), (b"c", b"e", 1), (b"d", b"f", 1), (b"g", b"h", 1), (b"e", b"g", 2)]
     assert joined_tombstones(pieces) == [(b"a", b"f", 1), (b"g", b"h", 1), (b"e", b"g", 2)]

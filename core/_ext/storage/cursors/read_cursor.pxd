@@ -5,6 +5,7 @@ from libc.stddef cimport size_t
 
 from .cursor cimport Cursor, RangeTombstone
 from .gaps cimport DeadKeys
+from ..tree.view cimport View
 from .watermarks cimport Watermarks
 
 cdef struct ReadCursor:
@@ -18,9 +19,9 @@ cdef struct ReadCursor:
     DeadKeys dead                    # the dead keys passed; the caller sets the gaps that may be skipped
     uint64_t watermark_ts            # set by the caller: older versions are not rows (watermarks.pxd)
 
-# Takes ownership of `source`; borrows the tombstones (they must outlive it). Bounds are copied: start
-# inclusive, stop exclusive, NULL = open.
-cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const RangeTombstone *tombstones,
+# Takes ownership of `source`. The tombstones are those of `view`, which may be NULL, and those given. What they point
+# to must outlive the cursor. Bounds are copied: start inclusive, stop exclusive, NULL = open.
+cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const View *view, const RangeTombstone *tombstones,
                                  size_t tombstone_count, const char *start, size_t start_size,
                                  const char *stop, size_t stop_size, bint reverse) noexcept nogil
 # 1: the next row is current, 0: end, < 0: status.
@@ -28,7 +29,3 @@ cdef int read_cursor_next(ReadCursor *cursor) noexcept nogil
 # After the last row: adds what the reader has learned about its range, if that is worth keeping.
 cdef void read_cursor_add_watermark(const ReadCursor *cursor, Watermarks *watermarks) noexcept nogil
 cdef void read_cursor_free(ReadCursor *cursor) noexcept nogil
-
-# Largest timestamp in (after, snapshot] of a tombstone covering `key`, or 0.
-cdef uint64_t covering_tombstone(const RangeTombstone *tombstones, size_t count, const char *key, size_t key_size,
-                                 uint64_t after, uint64_t snapshot) noexcept nogil

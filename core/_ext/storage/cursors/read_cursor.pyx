@@ -8,6 +8,9 @@ no row when that is a delete or is older than a range tombstone with ts <= s ove
 
 A key written thousands of times must not cost thousands of steps: going forward, each source skips it with one
 call of next_key. Otherwise the cursor seeks past the key after STEPS_BEFORE_SEEK steps, in either direction.
+
+Nor may a scan pay for thousands of range tombstones that it never reaches: it looks up the newest one over its first
+key, and again whenever it leaves the fragment for which that answer holds (tombstones.pxd).
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -21,26 +24,16 @@ from .gaps cimport dead_keys_add, dead_keys_end, dead_keys_free
 from .merge cimport is_merge_cursor, merge_set_bounds
 from ..owned_bytes cimport OwnedBytes, copy_bytes, key_after, owned_equals, owned_set
 from ..status cimport NO_MEMORY
+from .tombstones cimport (WANTS_ALL, Fragment, TombstoneIndex, TombstoneSearch, fragment_ends_before, fragment_search,
+                          fragment_starts_behind, tombstone_index_extend, tombstone_index_free, tombstone_search,
+                          tombstones_find)
+from ..tree.view cimport View, view_find_tombstones
 from .watermarks cimport Watermarks, watermarks_add
 
 cdef enum:
     STEPS_BEFORE_SEEK = 8
     FIRST_SEARCH_STEPS = 16
     WATERMARK_ROWS = 1000            # shorter scans gain too little from a watermark
-
-
-cdef uint64_t covering_tombstone(const RangeTombstone *tombstones, size_t count, const char *key, size_t key_size,
-                                 uint64_t after, uint64_t snapshot) noexcept nogil:
-    cdef const RangeTombstone *tombstone
-    cdef uint64_t newest = 0
-    cdef size_t i
-    for i in range(count):
-        tombstone = tombstones + i
-        if (after < tombstone.ts <= snapshot
-                and compare_keys(tombstone.start, tombstone.start_size, key, key_size) <= 0
-                and compare_keys(key, key_size, tombstone.stop, tombstone.stop_size) < 0):
-            newest = after = tombstone.ts
-    return newest
 
 
 cdef enum SourceState:
@@ -50,8 +43,12 @@ cdef struct Reader:                  # what a ReadCursor * points to
     ReadCursor row
     Cursor *source
     uint64_t snapshot
-    RangeTombstone *tombstones       # those visible at the snapshot that overlap the bounds; keys borrowed
+    View view                        # a shallow copy, for its tombstones
+    RangeTombstone *tombstones       # the others that are visible at the snapshot and meet the bounds; keys borrowed
     size_t tombstone_count
+    TombstoneIndex *tombstone_index
+    Fragment fragment                # of the last key; open on each side where the reader cannot leave it
+    bint has_fragment
     char *start                      # NULL: open
     char *stop
     size_t start_size
@@ -109,10 +106,26 @@ cdef int _seek_visible(Reader *reader) noexcept nogil:
         steps *= 4
 
 
-cdef inline bint _is_row(const Reader *reader, const char *key, size_t key_size, uint64_t ts, int kind) noexcept nogil:
-    return kind != KIND_DELETE and ts >= reader.row.watermark_ts and (
-        reader.tombstone_count == 0
-        or not covering_tombstone(reader.tombstones, reader.tombstone_count, key, key_size, ts, reader.snapshot))
+cdef void _find_fragment(Reader *reader, const char *key, size_t key_size) noexcept nogil:
+    cdef TombstoneSearch search = fragment_search(key, key_size, reader.snapshot)
+    cdef Fragment *fragment = &search.fragment
+    tombstones_find(reader.tombstone_index, reader.tombstones, reader.tombstone_count, &search)
+    view_find_tombstones(&reader.view, &search)
+    if not reader.reverse or (reader.start != NULL
+                              and not fragment_starts_behind(fragment, reader.start, reader.start_size)):
+        fragment.start = NULL
+    if reader.reverse or (reader.stop != NULL and not fragment_ends_before(fragment, reader.stop, reader.stop_size)):
+        fragment.stop = NULL
+    reader.fragment, reader.has_fragment = search.fragment, True
+
+
+cdef inline bint _is_row(Reader *reader, const char *key, size_t key_size, uint64_t ts, int kind) noexcept nogil:
+    if kind == KIND_DELETE or ts < reader.row.watermark_ts:
+        return False
+    if (not reader.has_fragment or fragment_ends_before(&reader.fragment, key, key_size)
+            or fragment_starts_behind(&reader.fragment, key, key_size)):
+        _find_fragment(reader, key, key_size)
+    return ts >= reader.fragment.ts
 
 
 cdef inline int _skip_newer(Reader *reader) noexcept nogil:
@@ -233,26 +246,15 @@ cdef int _next_backward(Reader *reader) noexcept nogil:
 
 
 cdef int _copy_tombstones(Reader *reader, const RangeTombstone *tombstones, size_t count) noexcept nogil:
-    cdef const RangeTombstone *tombstone
-    cdef size_t i
-    if count == 0:
-        return 0
-    reader.tombstones = <RangeTombstone *> malloc(count * sizeof(RangeTombstone))
-    if reader.tombstones == NULL:
-        return NO_MEMORY
-    for i in range(count):
-        tombstone = tombstones + i
-        if (tombstone.ts <= reader.snapshot
-                and (reader.stop == NULL
-                     or compare_keys(tombstone.start, tombstone.start_size, reader.stop, reader.stop_size) < 0)
-                and (reader.start == NULL
-                     or compare_keys(reader.start, reader.start_size, tombstone.stop, tombstone.stop_size) < 0)):
-            reader.tombstones[reader.tombstone_count] = tombstone[0]
-            reader.tombstone_count += 1
-    return 0
+    cdef TombstoneSearch search = tombstone_search(reader.start, reader.start_size, reader.stop, reader.stop_size, 0,
+                                                   reader.snapshot, WANTS_ALL)
+    cdef int status = tombstones_find(NULL, tombstones, count, &search)
+    reader.tombstones, reader.tombstone_count = search.found, search.count
+    reader.tombstone_index = tombstone_index_extend(NULL, search.found, <uint32_t> search.count)
+    return status
 
 
-cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const RangeTombstone *tombstones,
+cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const View *view, const RangeTombstone *tombstones,
                                  size_t tombstone_count, const char *start, size_t start_size,
                                  const char *stop, size_t stop_size, bint reverse) noexcept nogil:
     cdef Reader *reader
@@ -267,6 +269,10 @@ cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const RangeT
     reader.source = source
     reader.snapshot = reader.oldest_ts = reader.row.dead.snapshot = snapshot
     reader.reverse = reverse
+    if view != NULL:
+        reader.view.partitions, reader.view.partition_count = view.partitions, view.partition_count
+        reader.view.tombstones, reader.view.tombstone_count = view.tombstones, view.tombstone_count
+        reader.view.tombstone_index = view.tombstone_index
     reader.source_state = NOT_STARTED
     if stop != NULL:
         reader.stop_word = bound_word(stop, stop_size)
@@ -274,7 +280,7 @@ cdef ReadCursor *read_cursor_new(Cursor *source, uint64_t snapshot, const RangeT
         merge_set_bounds(source, start, start_size, stop, stop_size)
     if (copy_bytes(start, start_size, &reader.start, &reader.start_size) < 0
             or copy_bytes(stop, stop_size, &reader.stop, &reader.stop_size) < 0
-            or _copy_tombstones(reader, tombstones, tombstone_count) < 0):
+            or (tombstone_count and _copy_tombstones(reader, tombstones, tombstone_count) < 0)):
         read_cursor_free(&reader.row)
         return NULL
     return &reader.row
@@ -303,6 +309,7 @@ cdef void read_cursor_free(ReadCursor *cursor) noexcept nogil:
         return
     reader.source.free(reader.source)
     free(reader.tombstones)
+    tombstone_index_free(reader.tombstone_index)
     free(reader.start)
     free(reader.stop)
     free(reader.key.data)

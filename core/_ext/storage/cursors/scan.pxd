@@ -19,7 +19,6 @@ cdef class Scan:
     cdef Engine engine
     cdef View *view                  # pinned: tables and memtables of the moment the scan began
     cdef ReadCursor *cursor
-    cdef RangeTombstone *tombstones
     cdef char *buffer
     cdef size_t buffer_size
     cdef size_t buffer_capacity

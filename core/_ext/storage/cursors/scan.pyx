@@ -29,8 +29,7 @@ from ..sharding cimport HASH_SLOT_COUNT
 from ..status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
 from ..transactions.speculation cimport is_speculative
 from ..value_log.values cimport ValuePointer, value_log_read
-from ..tree.view cimport View, view_find_tombstones, view_release, view_retain, view_source_limit, view_sources
-from .tombstones cimport WANTS_NEWEST, TombstoneSearch, tombstone_search
+from ..tree.view cimport View, view_release, view_retain, view_source_limit, view_sources
 from .watermarks cimport watermarks_find
 
 cdef enum:
@@ -62,8 +61,6 @@ cdef class Scan:
         if self.view != NULL:
             view_release(self.view)
             self.view = NULL
-        free(self.tombstones)
-        self.tombstones = NULL
 
     def close(self):
         """Releases the scan's resources and ends it."""
@@ -266,10 +263,6 @@ cdef int scan_sources(Scan scan, View *view, Cursor *extra, const RangeTombstone
     cdef size_t limit = view_source_limit(view) + 1
     cdef Cursor **sources = <Cursor **> malloc(limit * sizeof(Cursor *))
     cdef Cursor *merged
-    cdef RangeTombstone *grown
-    cdef TombstoneSearch search = tombstone_search(start.data, start.size, stop.data, stop.size, 0, snapshot,
-                                                   WANTS_NEWEST)
-    cdef size_t tombstone_count
     cdef int count = 0, extra_count = 0
     cdef uint64_t watermark_ts = watermarks_find(&scan.engine.watermarks, start.data, start.size, stop.data, stop.size,
                                                  snapshot)
@@ -285,18 +278,6 @@ cdef int scan_sources(Scan scan, View *view, Cursor *extra, const RangeTombstone
         extra_count = 1
     count = view_sources(view, start.data, start.size, stop.data, stop.size, watermark_ts, SCAN_CACHED_BLOCKS,
                          0 if is_short else SCAN_READAHEAD_BYTES, sources + extra_count)
-    if count >= 0 and view_find_tombstones(view, &search) < 0:
-        count = NO_MEMORY
-    scan.tombstones, tombstone_count = search.found, search.count
-    if count >= 0 and extra_tombstone_count:
-        grown = <RangeTombstone *> realloc(scan.tombstones,
-                                           (tombstone_count + extra_tombstone_count) * sizeof(RangeTombstone))
-        if grown == NULL:
-            count = NO_MEMORY
-        else:
-            memcpy(&grown[tombstone_count], extra_tombstones, extra_tombstone_count * sizeof(RangeTombstone))
-            scan.tombstones = grown
-            tombstone_count += extra_tombstone_count
     if count < 0:
         if extra != NULL:
             extra.free(extra)
@@ -306,8 +287,8 @@ cdef int scan_sources(Scan scan, View *view, Cursor *extra, const RangeTombstone
     free(sources)
     if merged == NULL:
         return fail(NO_MEMORY, "scan", NULL, <uint64_t> NO_OFFSET)
-    scan.cursor = read_cursor_new(merged, snapshot, scan.tombstones, tombstone_count, start.data, start.size,
-                                  stop.data, stop.size, reverse)
+    scan.cursor = read_cursor_new(merged, snapshot, view, extra_tombstones, extra_tombstone_count, start.data,
+                                  start.size, stop.data, stop.size, reverse)
     if scan.cursor == NULL:
         return fail(NO_MEMORY, "scan", NULL, <uint64_t> NO_OFFSET)
     scan.cursor.watermark_ts = watermark_ts

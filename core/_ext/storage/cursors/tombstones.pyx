@@ -4,11 +4,14 @@
     runs        oldest, longest                    newest    tail
 
 A new run takes in all runs before it that are not longer than itself, so there are only logarithmically many. A run is
-an interval tree laid out in order: the middle of each part knows the largest stop in that part.
+an interval tree laid out in order: the middle of each part knows the largest stop in that part, and its oldest and
+newest timestamps. Thousands of tombstones may cover one key, so the search for the newest is a branch and bound: it
+enters the newer half first, and leaves out each part that has nothing newer than the best so far.
 """
 from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc, qsort, realloc
+from libc.string cimport memcpy
 
 from ..status cimport NO_MEMORY, NO_OFFSET, fail
 from .cursor cimport RangeTombstone, compare_keys
@@ -18,7 +21,10 @@ cdef enum:
 
 cdef struct Node:
     uint32_t entry                   # nodes are ordered by start, then stop, then newest first
-    uint32_t farthest                # the entry with the largest stop in the part of which this node is the middle
+    # of the entries in the part of which this node is the middle:
+    uint32_t farthest                # the one with the largest stop
+    uint32_t oldest
+    uint32_t newest
 
 cdef struct TombstoneIndex:          # the newest run
     TombstoneIndex *before           # the run that ends at `first`
@@ -31,33 +37,35 @@ cdef inline Node *_nodes(const TombstoneIndex *run) noexcept nogil:
     return <Node *> (run + 1)
 
 
-cdef inline int _compare_ranges(const RangeTombstone *a, const RangeTombstone *b) noexcept nogil:
-    return (compare_keys(a.start, a.start_size, b.start, b.start_size)
-            or compare_keys(a.stop, a.stop_size, b.stop, b.stop_size))
-
-
 # ---- building
 
 cdef int _compare_entries(const void *left, const void *right) noexcept nogil:
     cdef const RangeTombstone *a = (<RangeTombstone **> left)[0]
     cdef const RangeTombstone *b = (<RangeTombstone **> right)[0]
-    return _compare_ranges(a, b) or (a.ts < b.ts) - (a.ts > b.ts)
+    return (compare_keys(a.start, a.start_size, b.start, b.start_size)
+            or compare_keys(a.stop, a.stop_size, b.stop, b.stop_size) or (a.ts < b.ts) - (a.ts > b.ts))
 
 
-cdef inline uint32_t _farther(const RangeTombstone *tombstones, uint32_t a, uint32_t b) noexcept nogil:
-    cdef int order = compare_keys(tombstones[a].stop, tombstones[a].stop_size, tombstones[b].stop,
-                                  tombstones[b].stop_size)
-    return a if order >= 0 else b
+cdef inline void _take_in(const RangeTombstone *tombstones, Node *node, const Node *half) noexcept nogil:
+    if compare_keys(tombstones[half.farthest].stop, tombstones[half.farthest].stop_size,
+                    tombstones[node.farthest].stop, tombstones[node.farthest].stop_size) > 0:
+        node.farthest = half.farthest
+    if tombstones[half.oldest].ts < tombstones[node.oldest].ts:
+        node.oldest = half.oldest
+    if tombstones[half.newest].ts > tombstones[node.newest].ts:
+        node.newest = half.newest
 
 
-cdef uint32_t _set_farthest(const RangeTombstone *tombstones, Node *nodes, uint32_t count) noexcept nogil:
-    cdef uint32_t middle = count // 2, farthest = nodes[middle].entry
+cdef Node *_summarize(const RangeTombstone *tombstones, Node *nodes, uint32_t count) noexcept nogil:
+    """Fills in what the middle of each part knows, and returns that of the whole."""
+    cdef uint32_t middle = count // 2
+    cdef Node *node = &nodes[middle]
+    node.farthest = node.oldest = node.newest = node.entry
     if middle:
-        farthest = _farther(tombstones, farthest, _set_farthest(tombstones, nodes, middle))
+        _take_in(tombstones, node, _summarize(tombstones, nodes, middle))
     if middle + 1 < count:
-        farthest = _farther(tombstones, farthest, _set_farthest(tombstones, nodes + middle + 1, count - middle - 1))
-    nodes[middle].farthest = farthest
-    return farthest
+        _take_in(tombstones, node, _summarize(tombstones, node + 1, count - middle - 1))
+    return node
 
 
 cdef TombstoneIndex *tombstone_index_extend(TombstoneIndex *index, const RangeTombstone *tombstones,
@@ -83,7 +91,22 @@ cdef TombstoneIndex *tombstone_index_extend(TombstoneIndex *index, const RangeTo
     for i in range(count - first):
         _nodes(run)[i].entry = <uint32_t> (ordered[i] - tombstones)
     free(ordered)
-    _set_farthest(tombstones, _nodes(run), count - first)
+    _summarize(tombstones, _nodes(run), count - first)
+    return run
+
+
+cdef TombstoneIndex *tombstone_index_copy(const TombstoneIndex *index) noexcept nogil:
+    if index == NULL:
+        return NULL
+    cdef size_t size = sizeof(TombstoneIndex) + (index.end - index.first) * sizeof(Node)
+    cdef TombstoneIndex *run = <TombstoneIndex *> malloc(size)
+    if run == NULL:
+        return NULL
+    memcpy(run, index, size)
+    run.before = run.replaced = tombstone_index_copy(index.before)
+    if run.before == NULL and index.before != NULL:
+        free(run)
+        return NULL
     return run
 
 
@@ -107,16 +130,41 @@ cdef inline bint _starts_behind(const RangeTombstone *tombstone, const Tombstone
                                                 search.stop_size) >= (1 if search.includes_stop else 0)
 
 
+cdef inline void _start_from(Fragment *fragment, const char *key, size_t key_size) noexcept nogil:
+    if not fragment_starts_behind(fragment, key, key_size):
+        fragment.start, fragment.start_size = key, key_size
+
+
+cdef inline void _stop_at(Fragment *fragment, const char *key, size_t key_size) noexcept nogil:
+    if not fragment_ends_before(fragment, key, key_size):
+        fragment.stop, fragment.stop_size = key, key_size
+
+
+cdef inline bint _lies_aside(const RangeTombstone *first, const RangeTombstone *farthest,
+                             TombstoneSearch *search) noexcept nogil:
+    """Whether the tombstones from the start of `first` to the stop of `farthest` all miss the search's range. Its
+    fragment then ends where they begin."""
+    if _starts_behind(first, search):
+        if search.wants == WANTS_NEWEST:
+            _stop_at(&search.fragment, first.start, first.start_size)
+        return True
+    if _ends_before(farthest, search):
+        if search.wants == WANTS_NEWEST:
+            _start_from(&search.fragment, farthest.stop, farthest.stop_size)
+        return True
+    return False
+
+
 cdef int _offer(const RangeTombstone *tombstone, TombstoneSearch *search) noexcept nogil:
     cdef RangeTombstone *grown
-    if (not search.after < tombstone.ts <= search.snapshot or _starts_behind(tombstone, search)
-            or _ends_before(tombstone, search)):
+    if not search.after < tombstone.ts <= search.snapshot or _lies_aside(tombstone, tombstone, search):
         return 0
     if search.wants == WANTS_ANY:    # an empty range meets nothing
         return compare_keys(tombstone.start, tombstone.start_size, tombstone.stop, tombstone.stop_size) < 0
-    if search.wants == WANTS_NEWEST and search.count and not _compare_ranges(tombstone,
-                                                                             &search.found[search.count - 1]):
-        search.found[search.count - 1].ts = max(tombstone.ts, search.found[search.count - 1].ts)
+    if search.wants == WANTS_NEWEST:
+        search.after = search.fragment.ts = tombstone.ts
+        _start_from(&search.fragment, tombstone.start, tombstone.start_size)
+        _stop_at(&search.fragment, tombstone.stop, tombstone.stop_size)
         return 0
     if search.count == search.capacity:
         grown = <RangeTombstone *> realloc(search.found, (2 * search.count + 4) * sizeof(RangeTombstone))
@@ -128,30 +176,19 @@ cdef int _offer(const RangeTombstone *tombstone, TombstoneSearch *search) noexce
     return 0
 
 
-cdef int _offer_newest(const RangeTombstone *tombstones, const Node *nodes, uint32_t count,
-                       TombstoneSearch *search) noexcept nogil:
-    """Of nodes with one range, offers the newest that the snapshot sees."""
-    cdef uint32_t low = 0, high = count, middle
-    while low < high:
-        middle = low + (high - low) // 2
-        if tombstones[nodes[middle].entry].ts > search.snapshot:
-            low = middle + 1
-        else:
-            high = middle
-    return 0 if low == count else _offer(&tombstones[nodes[low].entry], search)
-
-
 cdef int _find_in_part(const RangeTombstone *tombstones, const Node *nodes, uint32_t count,
                        TombstoneSearch *search) noexcept nogil:
-    cdef uint32_t middle = count // 2
-    if (count == 0 or _starts_behind(&tombstones[nodes[0].entry], search)
-            or _ends_before(&tombstones[nodes[middle].farthest], search)):
+    cdef uint32_t left = count // 2, right = count - left - 1
+    cdef const Node *middle = &nodes[left]
+    if (count == 0 or tombstones[middle.newest].ts <= search.after or tombstones[middle.oldest].ts > search.snapshot
+            or _lies_aside(&tombstones[nodes[0].entry], &tombstones[middle.farthest], search)):
         return 0
-    if search.wants != WANTS_ALL and not _compare_ranges(&tombstones[nodes[0].entry],
-                                                         &tombstones[nodes[count - 1].entry]):
-        return _offer_newest(tombstones, nodes, count, search)
-    return (_find_in_part(tombstones, nodes, middle, search) or _offer(&tombstones[nodes[middle].entry], search)
-            or _find_in_part(tombstones, nodes + middle + 1, count - middle - 1, search))
+    if search.wants == WANTS_NEWEST and right and (
+            tombstones[middle[1 + right // 2].newest].ts > tombstones[nodes[left // 2].newest].ts):
+        return (_find_in_part(tombstones, middle + 1, right, search) or _offer(&tombstones[middle.entry], search)
+                or _find_in_part(tombstones, nodes, left, search))
+    return (_find_in_part(tombstones, nodes, left, search) or _offer(&tombstones[middle.entry], search)
+            or _find_in_part(tombstones, middle + 1, right, search))
 
 
 cdef int tombstones_find(const TombstoneIndex *index, const RangeTombstone *tombstones, size_t count,

@@ -15,7 +15,7 @@ from ..sstable.block cimport KIND_POINTER
 from ..engine cimport DURABILITY_COMMIT, Engine
 from ..keys cimport MAX_VALUE_BYTES
 from .writer cimport log_current_segment, log_open
-from ..memtable.memtable cimport Memtable, memtable_restore_order
+from ..memtable.memtable cimport Memtable
 from ..platform cimport get_u64, mutex_lock, mutex_unlock, store_u32
 from ..status cimport CORRUPTION, NOT_FOUND, NO_MEMORY, NO_OFFSET, error_detail, fail, raise_status
 from ..value_log.values cimport ValuePointer, value_log_adopt, value_log_read, value_log_sync
@@ -113,7 +113,7 @@ def recover(Engine engine not None, uint64_t first_segment, flushed_ts not None,
     the timestamp of the log's last record whose writes are in tables already. Returns the value files that the log
     points into."""
     cdef int status = 0
-    cdef uint32_t i, j
+    cdef uint32_t i
     cdef size_t k
     cdef bytes path = engine.directory.encode()
     cdef const char *path_chars = path
@@ -133,10 +133,6 @@ def recover(Engine engine not None, uint64_t first_segment, flushed_ts not None,
         if status == 0:
             status = log_open(&engine.file_system.handle, path_chars, first_segment, segment_bytes,
                               syncs_commits, _replay, <void *> engine, &engine.log)
-        for i in range(engine.partition_count):
-            for j in range(engine.view.partitions[i].memtable_count):
-                if status == 0:
-                    status = memtable_restore_order(engine.view.partitions[i].memtables[j])
     free(engine.flushed_ts)
     engine.flushed_ts = NULL                                # from here on everything is new
     if status == CORRUPTION and engine.missing_value.status < 0:

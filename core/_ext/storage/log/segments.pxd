@@ -45,7 +45,7 @@ cdef void segments_unlock(SegmentPool *pool) noexcept nogil
 # Under the pool's mutex: ensures that `prepared` is segment `number`, with at least `size` bytes. `is_mapped`: records
 # will be stored through a mapping instead of written.
 cdef int segments_prepare(SegmentPool *pool, uint64_t number, uint64_t size, bint is_mapped) noexcept nogil
-# Under the pool's mutex: keeps the file of a released segment as a spare, or removes it.
-cdef int segments_recycle(SegmentPool *pool, uint64_t number, uint64_t size) noexcept nogil
+# Under the pool's mutex: whether it keeps the file of a released segment as a spare. If not, the caller removes it.
+cdef bint segments_recycle(SegmentPool *pool, uint64_t number, uint64_t size) noexcept nogil
 cdef int segments_unlink(SegmentPool *pool, uint64_t number) noexcept nogil
 cdef void segment_free(Segment *segment) noexcept nogil          # closes; NULL is allowed

@@ -130,9 +130,9 @@ cdef int segments_prepare(SegmentPool *pool, uint64_t number, uint64_t size, bin
     return 0
 
 
-cdef int segments_recycle(SegmentPool *pool, uint64_t number, uint64_t size) noexcept nogil:
+cdef bint segments_recycle(SegmentPool *pool, uint64_t number, uint64_t size) noexcept nogil:
     if pool.spare_count < SPARE_SEGMENTS and size == pool.segment_bytes:
         pool.spares[pool.spare_count] = number
         pool.spare_count += 1
-        return 0
-    return segments_unlink(pool, number)
+        return True
+    return False

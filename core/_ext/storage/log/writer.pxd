@@ -31,6 +31,7 @@ cdef struct Log:
     uint32_t seed                    # of the current segment
     char *buffer                     # a record on its way to a file that is not mapped
     size_t buffer_bytes
+    uint64_t stall_ns                # how long appends have waited for the file system
     # guarded by `mutex`
     mutex_t mutex
     condition_t synced               # `syncing` has ended

@@ -29,7 +29,8 @@ Order on disk, which recovery (log/recovery.pyx) relies on:
 - a cut (log/cut.pyx) is the header of a new segment: bytes of older segments beyond its start are ignored.
 
 Locks, outermost first: the caller's commit lock (appending), the pool's (creating and removing files,
-log/segments.pyx), `mutex` (positions and the list of segments; never held during a file operation).
+log/segments.pyx), `mutex` (positions and the list of segments; never held during a file operation). An
+append needs the pool's lock to begin a segment, so a release syncs and removes files without it.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free, realloc
@@ -46,13 +47,17 @@ from .recovery cimport RecoveredSegment, Recovery, log_list, log_recover, log_re
 from .segments cimport (LOG_PATH_BYTES, Segment, log_path, segment_free, segment_grain, segments_free, segments_init,
                         segments_lock, segments_prepare, segments_recycle, segments_unlink, segments_unlock)
 from ..platform cimport (condition_broadcast, condition_destroy, condition_init, condition_wait, load_u32, load_u64,
-                         mutex_destroy, mutex_init, mutex_lock, mutex_unlock, put_u32, put_u64, store_u32, store_u64)
+                         monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_unlock, prefetch, put_u32, put_u64,
+                         store_u32, store_u64)
 from ..status cimport FAILED, FEED_LOST, INVALID, NOT_FOUND, NO_MEMORY, NO_OFFSET, TOO_LARGE, error_detail, fail
 
 cdef enum:
     MAX_PAYLOAD_BYTES = 0xFFFFFF00
     FILL_BYTES = 1 << 18             # divides the size of ordinary segments or is larger
     FIRST_SEGMENT_BYTES = 1 << 20    # at most, of the segment that an opening begins
+    PAGE_BYTES = 4096                # the smallest that a system has
+    STALL_NS = 1000000               # an append that takes longer has waited
+    WRITE_AHEAD_BYTES = 512          # how far ahead of its end a mapping is prefetched
 
 
 # ---- segments ------------------------------------------------------------------------------------
@@ -162,7 +167,7 @@ cdef int _write_buffered(Log *log, const NewRecord *records, int count, size_t t
     return file_pwrite(log.current.file, buffer, written, log.offset)
 
 
-cdef int log_append_some(Log *log, const NewRecord *records, int count) noexcept nogil:
+cdef inline int _append_some(Log *log, const NewRecord *records, int count) noexcept nogil:
     cdef uint64_t total_bytes = log_record_bytes(records[0].size), room
     cdef int status = 0, taken = 1
     if load_u32(&log.failed):
@@ -174,6 +179,8 @@ cdef int log_append_some(Log *log, const NewRecord *records, int count) noexcept
         if status < 0:
             return status
     if log.current.file.map != NULL:
+        prefetch(log.current.file.map + log.offset + WRITE_AHEAD_BYTES)
+        prefetch(log.current.file.map + log.offset + WRITE_AHEAD_BYTES + 64)
         _put_record(log, records, log.current.file.map + log.offset)
     else:
         room = min(log.current.size - log.offset, <uint64_t> FILL_BYTES)
@@ -188,6 +195,17 @@ cdef int log_append_some(Log *log, const NewRecord *records, int count) noexcept
     store_u64(&log.end_lsn, log.end_lsn + total_bytes)
     mutex_unlock(&log.mutex)
     return taken
+
+
+# Only an append that makes a call or touches a new page is timed: the clock costs as much as the others do.
+cdef int log_append_some(Log *log, const NewRecord *records, int count) noexcept nogil:
+    cdef bint is_timed = log.current.file.map == NULL or (
+        (log.offset - 1) // PAGE_BYTES != (log.offset + log_record_bytes(records[0].size) - 1) // PAGE_BYTES)
+    cdef uint64_t began_ns = monotonic_ns() if is_timed else 0, taken_ns
+    cdef int status = _append_some(log, records, count)
+    if is_timed and (taken_ns := monotonic_ns() - began_ns) > STALL_NS:
+        log.stall_ns += taken_ns
+    return status
 
 
 cdef int log_append(Log *log, const char *payload, size_t size, uint64_t commit_ts, uint64_t *end_lsn) noexcept nogil:
@@ -364,7 +382,7 @@ cdef int _sync_header(Log *log, uint64_t number) noexcept nogil:
     while log.syncing:
         condition_wait(&log.synced, &log.mutex)
     segment = log.oldest
-    while segment.number < number:
+    while segment.number < number and segment.next != NULL:      # a cut may have dropped it
         segment = segment.next
     if segment.header_synced:
         mutex_unlock(&log.mutex)
@@ -393,37 +411,39 @@ cdef Segment *_take_released(Log *log, uint64_t limit) noexcept nogil:
     return segment
 
 
-cdef int _release(Log *log, uint64_t number) noexcept nogil:
-    cdef Segment *segment
-    cdef uint64_t limit = number
-    cdef uint64_t oldest
+# The oldest segment that stays if those below `number` are not needed; 0 if none would be released.
+cdef uint64_t _release_limit(Log *log, uint64_t number) noexcept nogil:
     cdef size_t i
-    cdef int status
     mutex_lock(&log.mutex)
-    if limit > log.current.number:
-        limit = log.current.number
+    number = min(number, log.current.number)
     for i in range(log.pin_count):
-        if log.pins[i] < limit:
-            limit = log.pins[i]
-    oldest = log.oldest.number
+        number = min(number, log.pins[i])
+    if number <= log.oldest.number:
+        number = 0
     mutex_unlock(&log.mutex)
-    if limit <= oldest:
-        return 0
-    status = _sync_header(log, limit)
-    while status == 0:
-        segment = _take_released(log, limit)
-        if segment == NULL:
-            break
-        status = segments_recycle(&log.pool, segment.number, segment.size)
-        segment_free(segment)
-    return status
+    return number
 
 
 cdef int log_release(Log *log, uint64_t number) noexcept nogil:
-    cdef int status
-    segments_lock(&log.pool)
-    status = _release(log, number)
-    segments_unlock(&log.pool)
+    cdef Segment *segment
+    cdef uint64_t limit
+    cdef bint is_spare
+    cdef int status = 0
+    while status == 0 and (limit := _release_limit(log, number)):
+        if (status := _sync_header(log, limit)) < 0:
+            break
+        segment = NULL
+        segments_lock(&log.pool)
+        if limit := _release_limit(log, number):                 # a pin or a cut may have come meanwhile
+            status = _sync_header(log, limit)
+            segment = _take_released(log, limit) if status == 0 else NULL
+        is_spare = segment != NULL and segments_recycle(&log.pool, segment.number, segment.size)
+        segments_unlock(&log.pool)
+        if segment == NULL:
+            break
+        if not is_spare:
+            status = segments_unlink(&log.pool, segment.number)
+        segment_free(segment)
     return status
 
 

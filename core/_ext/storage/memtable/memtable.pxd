@@ -1,11 +1,11 @@
-# Memtable: the newest writes, ordered, in one arena. One writer at a time, any number of lock-free readers.
+# Memtable: the newest writes, ordered, in one arena. One writer at a time, any number of readers.
 #
 #   arena (one mapping, 32-bit offsets / 8)
 #   +-------+---------------+---------------+---------+---- - - -
 #   | hash  | node, version | node, version | version | free
 #   +-------+---------------+---------------+---------+---- - - -
 #
-#   skip list over keys              order: scans, flush
+#   skip list over keys              order: scans, flush; it takes in new keys only when a cursor seeks
 #   hash table over keys, chained    point reads and new versions: one probe instead of 20 cache misses
 #   from each key: its versions      newest first
 #
@@ -16,6 +16,7 @@ from libc.stddef cimport size_t
 
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef
 from ..cursors.tombstones cimport TombstoneIndex, TombstoneSearch
+from ..platform cimport mutex_t
 
 cdef enum:
     MEMTABLE_MAX_HEIGHT = 12
@@ -41,14 +42,17 @@ cdef struct Memtable:
     RangeTombstone *tombstones       # atomic pointer to an array, replaced as a whole when one is added
     uint32_t tombstone_count         # atomic; store order: array first, then count
     TombstoneIndex *tombstone_index  # atomic; stored after the count
+    uint32_t arrived                 # atomic; the newest node, 0 if there is none
+    uint32_t linked                  # atomic; the newest node that is in the skip list, as all older ones are
     # used only by the writer
     uint32_t tombstone_capacity      # of `tombstones`
     void *tombstone_arrays           # all arrays allocated so far, chained; freed with the memtable
     size_t map_bytes                 # size of the mapping; 0: the arena came from calloc
     uint64_t key_count
-    uint32_t last                    # offset / 8 of the node inserted last, 0 when the splice is unknown
+    # guarded by order_mutex
+    mutex_t order_mutex
+    uint32_t last                    # offset / 8 of the node linked last, 0 when the splice is unknown
     uint32_t splice[MEMTABLE_MAX_HEIGHT]   # the nodes before `last`'s successor, by level
-    bint deferred                    # between memtable_defer_order and memtable_restore_order
 
 cdef Memtable *memtable_new(uint64_t capacity) noexcept nogil          # one reference; NULL: no memory
 cdef Memtable *memtable_retain(Memtable *memtable) noexcept nogil
@@ -66,11 +70,10 @@ cdef int memtable_find_tombstones(Memtable *memtable, TombstoneSearch *search) n
 cdef int memtable_get(Memtable *memtable, const char *key, size_t key_size, uint64_t hash_value,
                       uint64_t snapshot, VersionRef *out) noexcept nogil
 cdef void memtable_prefetch(Memtable *memtable, uint64_t hash_value) noexcept nogil
-cdef Cursor *memtable_cursor(Memtable *memtable) noexcept nogil        # retains the memtable
-# Recovery loads faster unordered: between the two calls inserts only append and keep the hash chains,
-# then restore sorts everything at once. Until then no cursor and no read of an older version may run.
-cdef int memtable_defer_order(Memtable *memtable) noexcept nogil
-cdef int memtable_restore_order(Memtable *memtable) noexcept nogil     # NO_MEMORY: still deferred, may be called again
+# Retains the memtable. The cursor meets all keys that were inserted before its last seek, and perhaps later ones.
+cdef Cursor *memtable_cursor(Memtable *memtable) noexcept nogil
+# Brings all keys so far into the skip list, as each seek does. Any thread may call it; it needs no GIL and cannot fail.
+cdef void memtable_order(Memtable *memtable) noexcept nogil
 
 cdef class MemtableHandle:           # Python wrapper for flush and tests; owns one reference
     cdef Memtable *memtable

@@ -21,10 +21,6 @@ class MemtableHandle:
         """(kind, ts, value) of the newest version not after `snapshot`, or None."""
     def scan(self, start: bytes | None = None, reverse: bool = False) -> list[tuple[bytes, int, int, bytes]]:
         """All (key, ts, kind, value) from the first key >= `start`; reversed: from the last key < `start`."""
-    def defer_order(self) -> None:
-        """Let inserts only append until `restore_order`; cursors and old snapshots cannot read it until then."""
-    def restore_order(self) -> None:
-        """Bring all entries into order after `defer_order`."""
     @property
     def entry_count(self) -> int:
         """Versions inserted (a repeated (key, ts) counts each time)."""

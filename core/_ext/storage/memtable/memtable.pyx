@@ -17,6 +17,11 @@ publishing by release stores is LevelDB's scheme. The hash table beside it makes
 probe, and a new version of a key that is here costs no more: no search, no copy of the key. A scan
 of the newest rows meets each key once, however often it was written.
 
+The order is lazy. A search of the skip list for a random key waits for memory at most of its steps, which would be over
+half the time of a write. So the writer only chains a new node to the one that arrived before it. The next cursor that
+seeks, often that of the flush, sorts the arrivals and links them in key order, where each search is a step or two.
+Cursors take turns at that under `order_mutex`, which is the only lock, and is not taken while nothing has arrived.
+
 The same (key, timestamp) may be inserted twice: the later version replaces the earlier one. A cursor
 that is on the replaced version still continues with the same older version.
 """
@@ -38,8 +43,8 @@ from .node cimport (HEIGHT_BITS, LINKS_BYTES, MAX_NODE_KEY_BYTES, Node, Version,
                     version_visible)
 from .slots cimport LINE_BYTES, slot_of, tag_of
 from .sort cimport sort_nodes
-from ..platform cimport (add_u32, load_ptr, load_u32, load_u64, prefetch, relaxed_u32, relaxed_u64, set_relaxed_u32,
-                         store_ptr, store_u32, store_u64, sub_u32)
+from ..platform cimport (add_u32, load_ptr, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
+                         prefetch, relaxed_u32, relaxed_u64, set_relaxed_u32, store_ptr, store_u32, store_u64, sub_u32)
 from ..status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 
 cdef enum:
@@ -55,6 +60,10 @@ cdef enum:
     NEAR_LINKS = 4096                # between two nodes that were inserted at about the same time
     BUDGETED_LINKS = 2               # per node; the average height is 1.33
     NEAR_LEVELS = 3                  # a search from the last inserted node climbs this far, then starts at the head
+    FEWEST_SORTED = 32               # fewer arrivals are linked as they came
+    MOST_SORTED = 131072             # at a time, which bounds the memory of the sort
+    MOST_ARRIVALS = 524288           # the writer orders them itself, which bounds the wait of a cursor
+    WRITE_AHEAD_BYTES = 512          # how far ahead of its end the arena is prefetched
 
 cdef struct TombstoneArray:
     TombstoneArray *older
@@ -116,6 +125,7 @@ cdef Memtable *memtable_new(uint64_t capacity) noexcept nogil:
         free(memtable)
         return NULL
     memtable.references = 1
+    mutex_init(&memtable.order_mutex)
     memtable.capacity = capacity
     memtable.slots = <uint64_t *> memtable.arena
     memtable.slot_mask = <uint32_t> (slot_count - 1)
@@ -152,6 +162,7 @@ cdef void memtable_release(Memtable *memtable) noexcept nogil:
         arena_unmap(memtable.arena, memtable.map_bytes, memtable.used)
     else:
         free(memtable.arena)
+    mutex_destroy(&memtable.order_mutex)
     free(memtable)
     count_death(MEMTABLE)
 
@@ -195,44 +206,11 @@ cdef inline Node *_find(const Memtable *memtable, uint64_t chain, const char *ke
     return NULL
 
 
-# _search() for the writer, with its splice in `before`. Keys that arrive in order belong near the last inserted node,
-# so the search starts there, climbs a few levels and descends again.
-cdef inline uint32_t _search_near(const Memtable *memtable, const char *key, size_t key_size,
-                                  uint32_t *before) noexcept nogil:
-    cdef int level = 0
-    cdef uint32_t after
-    if memtable.last == 0 or not node_precedes(node_at(memtable.arena, memtable.last), key, key_size):
-        return _search(memtable, key, key_size, before)
-    while level <= NEAR_LEVELS and level < <int> memtable.height:
-        after = relaxed_u32(&node_at(memtable.arena, before[level]).next[level])
-        if after == 0 or not node_precedes(node_at(memtable.arena, after), key, key_size):
-            return after if level == 0 else _search_from(memtable, before[level - 1], level - 1, key, key_size, before)
-        level += 1
-    return _search(memtable, key, key_size, before)
-
-
-# Puts the node into the skip list.
-cdef inline void _link(Memtable *memtable, Node *node, uint32_t link) noexcept nogil:
-    cdef uint32_t *before = memtable.splice
-    cdef uint32_t height = node_height(node)
-    cdef uint32_t level
-    cdef Node *neighbour
-    _search_near(memtable, node_key(node), node_key_size(node), before)
-    if height > memtable.height:
-        for level in range(memtable.height, height):
-            before[level] = memtable.head
-        store_u32(&memtable.height, height)      # a reader that sees it early finds the head's links empty
-    for level in range(height):      # bottom up: a reader that arrives on a level follows that link or a lower one
-        neighbour = node_at(memtable.arena, before[level])
-        set_relaxed_u32(&node.next[level], relaxed_u32(&neighbour.next[level]))
-        store_u32(&neighbour.next[level], link)
-        before[level] = link
-    memtable.last = link
-
-
 cdef inline void _write_version(Memtable *memtable, uint32_t link, uint64_t ts, uint32_t depth_and_kind,
                                 const char *value, size_t value_size) noexcept nogil:
     cdef Version *version = version_at(memtable.arena, link)
+    prefetch(<char *> version + WRITE_AHEAD_BYTES)
+    prefetch(<char *> version + WRITE_AHEAD_BYTES + LINE_BYTES)
     version.ts = ts
     version.value_size = <uint32_t> value_size
     version.depth_and_kind = depth_and_kind
@@ -294,13 +272,12 @@ cdef int memtable_insert(Memtable *memtable, const char *key, size_t key_size, u
     _write_version(memtable, node.newest, ts, <uint32_t> kind, value, value_size)
     store_u64(&memtable.used, memtable.used + size + version_bytes(value_size))
     memtable.key_count += 1
-    if memtable.deferred:            # append to level 0, in order of arrival
-        node_at(memtable.arena, memtable.last).next[0] = link
-        memtable.last = link
-    else:
-        _link(memtable, node, link)
+    node.next[0] = memtable.arrived
+    store_u32(&memtable.arrived, link)
     set_relaxed_u32(&node.hash_next, <uint32_t> chain)
     store_u64(slot, (chain & ~(<uint64_t> UINT32_MAX)) | tag_of(hash_value) | link)
+    if memtable.key_count % MOST_ARRIVALS == 0:
+        memtable_order(memtable)
     return OK
 
 
@@ -384,48 +361,77 @@ cdef int memtable_get(Memtable *memtable, const char *key, size_t key_size, uint
     return 1
 
 
-# ---- loading without order
+# ---- ordering
 
-cdef int memtable_defer_order(Memtable *memtable) noexcept nogil:
-    memtable.deferred = True
-    memtable.last = _last_node(memtable)
-    return OK
-
-
-cdef int memtable_restore_order(Memtable *memtable) noexcept nogil:
-    cdef size_t count = memtable.key_count
-    cdef uint32_t *links = <uint32_t *> malloc((count + 1) * sizeof(uint32_t))
-    cdef int status
-    if links == NULL:
-        return fail(NO_MEMORY, NULL, NULL, <uint64_t> NO_OFFSET)
-    status = sort_nodes(memtable.arena, node_at(memtable.arena, memtable.head).next[0], count, links)
-    if status == OK:
-        _link_all(memtable, links, count)
-        memtable.deferred = False
-    free(links)
-    return status
+# _search() for _link(), with its splice in `before`. Keys that come in order belong near the node that was linked last,
+# so the search starts there, climbs a few levels and descends again.
+cdef inline uint32_t _search_near(const Memtable *memtable, const char *key, size_t key_size,
+                                  uint32_t *before) noexcept nogil:
+    cdef int level = 0
+    cdef uint32_t after
+    if memtable.last == 0 or not node_precedes(node_at(memtable.arena, memtable.last), key, key_size):
+        return _search(memtable, key, key_size, before)
+    while level <= NEAR_LEVELS and level < <int> memtable.height:
+        after = relaxed_u32(&node_at(memtable.arena, before[level]).next[level])
+        if after == 0 or not node_precedes(node_at(memtable.arena, after), key, key_size):
+            return after if level == 0 else _search_from(memtable, before[level - 1], level - 1, key, key_size, before)
+        level += 1
+    return _search(memtable, key, key_size, before)
 
 
-# Relinks all levels, from front to back.
-cdef void _link_all(Memtable *memtable, const uint32_t *links, size_t count) noexcept nogil:
+# Puts the node into the skip list.
+cdef inline void _link(Memtable *memtable, Node *node, uint32_t link) noexcept nogil:
     cdef uint32_t *before = memtable.splice
+    cdef uint32_t height = node_height(node)
     cdef uint32_t level
+    cdef Node *neighbour
+    _search_near(memtable, node_key(node), node_key_size(node), before)
+    if height > memtable.height:
+        for level in range(memtable.height, height):
+            before[level] = memtable.head
+        store_u32(&memtable.height, height)      # a reader that sees it early finds the head's links empty
+    for level in range(height):      # bottom up: a reader that arrives on a level follows that link or a lower one
+        neighbour = node_at(memtable.arena, before[level])
+        set_relaxed_u32(&node.next[level], relaxed_u32(&neighbour.next[level]))
+        store_u32(&neighbour.next[level], link)
+        before[level] = link
+    memtable.last = link
+
+
+# Links a chain of `count` arrivals, oldest first. Without memory for a sort that only takes longer.
+cdef void _link_chain(Memtable *memtable, uint32_t link, size_t count) noexcept nogil:
+    cdef uint32_t *links = <uint32_t *> malloc(count * sizeof(uint32_t)) if count >= FEWEST_SORTED else NULL
+    cdef uint32_t following
     cdef size_t i
-    cdef Node *node
-    for level in range(MEMTABLE_MAX_HEIGHT):
-        before[level] = memtable.head
-    for i in range(count):
-        if i + 8 < count:
-            prefetch(node_at(memtable.arena, links[i + 8]))
-        node = node_at(memtable.arena, links[i])
-        for level in range(node_height(node)):
-            store_u32(&node_at(memtable.arena, before[level]).next[level], links[i])
-            before[level] = links[i]
-        if node_height(node) > memtable.height:
-            store_u32(&memtable.height, node_height(node))
-    for level in range(MEMTABLE_MAX_HEIGHT):
-        store_u32(&node_at(memtable.arena, before[level]).next[level], 0)
-    memtable.last = links[count - 1] if count else 0
+    if links != NULL and sort_nodes(memtable.arena, link, count, links):
+        for i in range(count):
+            prefetch(node_at(memtable.arena, links[min(i + 16, count - 1)]))
+            _link(memtable, node_at(memtable.arena, links[i]), links[i])
+    else:
+        for i in range(count):
+            following = node_at(memtable.arena, link).next[0]
+            _link(memtable, node_at(memtable.arena, link), link)
+            link = following
+    free(links)
+
+
+cdef void memtable_order(Memtable *memtable) noexcept nogil:
+    cdef uint32_t newest = load_u32(&memtable.arrived), link, chain, older
+    cdef size_t count
+    if load_u32(&memtable.linked) >= newest:     # a newer node has a larger offset
+        return
+    mutex_lock(&memtable.order_mutex)
+    link = newest = load_u32(&memtable.arrived)
+    while link != memtable.linked:
+        chain = count = 0
+        while link != memtable.linked and count < MOST_SORTED:   # turns the chain round: nobody else reads it
+            older = node_at(memtable.arena, link).next[0]
+            prefetch(<char *> node_at(memtable.arena, link) - 8 * WRITE_AHEAD_BYTES)
+            node_at(memtable.arena, link).next[0] = chain
+            chain, link, count = link, older, count + 1
+        _link_chain(memtable, chain, count)
+    store_u32(&memtable.linked, newest)
+    mutex_unlock(&memtable.order_mutex)
 
 
 # ---- cursors
@@ -474,6 +480,7 @@ cdef inline int _show_oldest(NodeCursor *cursor, uint32_t current) noexcept nogi
 
 cdef int _seek_first(Cursor *self) noexcept nogil:
     cdef NodeCursor *cursor = <NodeCursor *> self
+    memtable_order(cursor.memtable)
     cursor.steps = 0
     return _show_newest(cursor, load_u32(&node_at(cursor.memtable.arena, cursor.memtable.head).next[0]))
 
@@ -493,18 +500,21 @@ cdef uint32_t _last_node(const Memtable *memtable) noexcept nogil:
 
 cdef int _seek_last(Cursor *self) noexcept nogil:
     cdef NodeCursor *cursor = <NodeCursor *> self
+    memtable_order(cursor.memtable)
     return _show_oldest(cursor, _last_node(cursor.memtable))
 
 
 cdef int _seek(Cursor *self, const char *key, size_t key_size) noexcept nogil:
     cdef uint32_t before[MEMTABLE_MAX_HEIGHT]
     cdef NodeCursor *cursor = <NodeCursor *> self
+    memtable_order(cursor.memtable)
     cursor.steps = 0
     return _show_newest(cursor, _search(cursor.memtable, key, key_size, before))
 
 
 cdef int _seek_before(Cursor *self, const char *key, size_t key_size) noexcept nogil:
     cdef NodeCursor *cursor = <NodeCursor *> self
+    memtable_order(cursor.memtable)
     _search(cursor.memtable, key, key_size, cursor.before)
     return _show_oldest(cursor, cursor.before[0])
 
@@ -693,18 +703,6 @@ cdef class MemtableHandle:
         finally:
             cursor.free(cursor)
         return entries
-
-    def defer_order(self):
-        """Let inserts only append until `restore_order`; cursors and old snapshots cannot read it until then."""
-        memtable_defer_order(self.memtable)
-
-    def restore_order(self):
-        """Bring all entries into order after `defer_order`."""
-        cdef int status
-        with nogil:
-            status = memtable_restore_order(self.memtable)
-        if status < 0:
-            raise_status(status)
 
     @property
     def entry_count(self):

@@ -1,51 +1,38 @@
-"""Sorts the nodes of a memtable that was filled without order, as recovery does.
+"""Sorts the nodes that have arrived in a memtable: a most-significant-digit string sort, whose digits are words.
 
-Inserting one by one costs a search of some twenty scattered nodes each. Sorting all at once touches
-each node a few times: the first 8 bytes of each key, after the bytes that all keys share, are copied
-into an array beside the node's link, and a merge sort over that array seldom has to look at a node.
+A comparison of two nodes would wait for memory. So seven bytes of each key, after those that all keys share, are copied
+into an array beside the node's link, and a merge sort orders that array without a look at a node. Keys with the same
+word, such as those of one table among several, are then sorted in the same way by their next bytes.
 """
-from libc.stdint cimport UINT64_MAX, uint32_t, uint64_t
+from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
-from libc.string cimport memcmp, memcpy
+from libc.string cimport memcpy
 
-from ..cursors.cursor cimport bswap64
-from .node cimport Node, node_at, node_key, node_key_size, node_precedes
-from ..platform cimport get_u64
-from ..status cimport NO_MEMORY, NO_OFFSET, OK, fail
+from ..sstable.block cimport common_prefix
+from ..cursors.cursor cimport key_word
+from .node cimport Node, node_at, node_key, node_key_size
+from ..platform cimport prefetch
+
+cdef enum:
+    WORD_BYTES = 7
+    AHEAD = 16                       # items whose nodes are being prefetched
 
 cdef struct SortItem:
-    uint64_t word                    # first 8 bytes of the key after the shared ones, big-endian
+    uint64_t word                    # WORD_BYTES of the key, big-endian, then how many bytes it has from there, up to 8
     uint32_t link
 
 
-# Up to 8 bytes as a number that compares like the bytes, padded with zeros. Loading a whole word is safe, because an
-# arena has slack after its last key.
-cdef inline uint64_t _big_endian(const char *p, size_t size) noexcept nogil:
-    if size >= 8:
-        return bswap64(get_u64(p))
-    return bswap64(get_u64(p)) & ~(UINT64_MAX >> (8 * size)) if size else 0
-
-
-cdef inline bint _precedes(const char *arena, const SortItem *a, const SortItem *b) noexcept nogil:
-    cdef const Node *other
-    if a.word != b.word:
-        return a.word < b.word
-    other = node_at(arena, b.link)
-    return node_precedes(node_at(arena, a.link), node_key(other), node_key_size(other))
-
-
-cdef inline void _merge(const char *arena, const SortItem *source, size_t start, size_t middle, size_t stop,
+cdef inline void _merge(const SortItem *source, size_t start, size_t middle, size_t stop,
                         SortItem *target) noexcept nogil:
-    cdef size_t left = start, right = middle
-    cdef bint take_right
+    cdef size_t left = start, right = middle, take_right
     # Runs in order already (sequential writes) are copied as they are.
-    if middle < stop and _precedes(arena, &source[middle], &source[middle - 1]):
+    if middle < stop and source[middle].word < source[middle - 1].word:
         while left < middle and right < stop:
-            take_right = _precedes(arena, &source[right], &source[left])
-            target[start] = source[right if take_right else left]
+            take_right = source[right].word < source[left].word
+            target[start] = source[left + ((right - left) & -take_right)]    # a branch would be mispredicted
             right += take_right
-            left += not take_right
+            left += 1 - take_right
             start += 1
         memcpy(&target[start + middle - left], &source[right], (stop - right) * sizeof(SortItem))
         memcpy(&target[start], &source[left], (middle - left) * sizeof(SortItem))
@@ -53,62 +40,78 @@ cdef inline void _merge(const char *arena, const SortItem *source, size_t start,
         memcpy(&target[start], &source[start], (stop - start) * sizeof(SortItem))
 
 
-# Bottom-up merge sort between the two arrays; returns the one that holds the result.
-cdef SortItem *_sort(const char *arena, SortItem *source, SortItem *target, size_t count) noexcept nogil:
+# Bottom-up merge sort, to and fro between the two arrays.
+cdef void _sort_by_words(SortItem *items, SortItem *spare, size_t count) noexcept nogil:
     cdef size_t width = 1, start, middle, stop
-    cdef SortItem *swap
+    cdef SortItem *source = items
+    cdef SortItem *target = spare
     while width < count:
         start = 0
         while start < count:
             middle = min(start + width, count)
             stop = min(middle + width, count)
-            _merge(arena, source, start, middle, stop, target)
+            _merge(source, start, middle, stop, target)
             start = stop
-        swap = source
-        source = target
-        target = swap
+        source, target = target, source
         width *= 2
-    return source
+    if source != items:
+        memcpy(items, source, count * sizeof(SortItem))
 
 
-# The length of the prefix that all keys share.
-cdef size_t _shared_bytes(const char *arena, uint32_t link) noexcept nogil:
-    cdef const Node *node = node_at(arena, link)
-    cdef const char *first = node_key(node)
-    cdef const char *key
-    cdef size_t shared = node_key_size(node), same
-    while link and shared:
-        node = node_at(arena, link)
-        key = node_key(node)
-        shared = min(shared, node_key_size(node))
-        if memcmp(first, key, shared) != 0:
-            same = 0
-            while first[same] == key[same]:
-                same += 1
-            shared = same
-        link = node.next[0]
-    return shared
+# The length of the prefix that all keys share, of which `known` bytes need no comparison.
+cdef size_t _shared_bytes(const char *arena, const SortItem *items, size_t count, size_t known) noexcept nogil:
+    cdef const Node *node = node_at(arena, items[0].link)
+    cdef const char *first = node_key(node) + known
+    cdef size_t shared = node_key_size(node) - known, i = 1
+    while i < count and shared:
+        prefetch(node_at(arena, items[min(i + AHEAD, count - 1)].link))
+        node = node_at(arena, items[i].link)
+        shared = common_prefix(first, node_key(node) + known, min(shared, node_key_size(node) - known))
+        i += 1
+    return known + shared
 
 
-cdef int sort_nodes(const char *arena, uint32_t first, size_t count, uint32_t *links) noexcept nogil:
-    cdef size_t shared, i
-    cdef uint32_t link = first
-    cdef SortItem *items
-    cdef SortItem *result
+# Loading a whole word is safe, because an arena has slack after its last key.
+cdef void _load_words(const char *arena, SortItem *items, size_t count, size_t offset) noexcept nogil:
     cdef const Node *node
-    if count == 0:
-        return OK
-    items = <SortItem *> malloc(2 * count * sizeof(SortItem))
+    cdef size_t size, i
+    for i in range(count):
+        prefetch(node_at(arena, items[min(i + AHEAD, count - 1)].link))
+        node = node_at(arena, items[i].link)
+        size = min(node_key_size(node) - offset, <size_t> WORD_BYTES + 1)
+        items[i].word = key_word(node_key(node) + offset, size) >> 8 << 8 | size
+
+
+# Sorts keys that share `known` bytes. Only groups of up to half the items take a recursive call: the stack stays low.
+cdef void _sort(const char *arena, SortItem *items, SortItem *spare, size_t count, size_t known) noexcept nogil:
+    cdef size_t start, stop, large_start, large_count
+    while count > 1:
+        known = _shared_bytes(arena, items, count, known)
+        _load_words(arena, items, count, known)
+        _sort_by_words(items, spare, count)
+        known += WORD_BYTES          # keys with the same word have more than that, since they differ
+        start = large_start = large_count = 0
+        for stop in range(1, count + 1):
+            if stop < count and items[stop].word == items[start].word:
+                continue
+            if 2 * (stop - start) > count:
+                large_start, large_count = start, stop - start
+            elif stop - start > 1:
+                _sort(arena, items + start, spare, stop - start, known)
+            start = stop
+        items, count = items + large_start, large_count
+
+
+cdef bint sort_nodes(const char *arena, uint32_t first, size_t count, uint32_t *links) noexcept nogil:
+    cdef SortItem *items = <SortItem *> malloc(2 * count * sizeof(SortItem))
+    cdef size_t i
     if items == NULL:
-        return fail(NO_MEMORY, NULL, NULL, <uint64_t> NO_OFFSET)
-    shared = _shared_bytes(arena, first)
+        return False
     for i in range(count):
-        node = node_at(arena, link)
-        items[i].word = _big_endian(node_key(node) + shared, node_key_size(node) - shared)
-        items[i].link = link
-        link = node.next[0]
-    result = _sort(arena, items, items + count, count)
+        items[i].link = first
+        first = node_at(arena, first).next[0]
+    _sort(arena, items, items + count, count, 0)
     for i in range(count):
-        links[i] = result[i].link
+        links[i] = items[i].link
     free(items)
-    return OK
+    return True

@@ -235,7 +235,7 @@ def read_rows(list sources not None, uint64_t snapshot, *, tombstones=(), bytes 
         ranges[i].stop = high
         ranges[i].stop_size = <uint32_t> len(high)
         ranges[i].ts = ts
-    reader = read_cursor_new(_merged(sources, &tally), snapshot, ranges, len(deletes),
+    reader = read_cursor_new(_merged(sources, &tally), snapshot, NULL, ranges, len(deletes),
                              NULL if start is None else PyBytes_AS_STRING(start), 0 if start is None else len(start),
                              NULL if stop is None else PyBytes_AS_STRING(stop), 0 if stop is None else len(stop),
                              reverse)

@@ -16,7 +16,7 @@ from ..hashing cimport key_hash
 from ..late cimport LATE_KEY_BYTES, LATE_TS_BYTES, late_key, late_timestamp
 from ..log.writer cimport log_current_segment
 from ..memtable.memtable cimport (Memtable, memtable_add_tombstone, memtable_get, memtable_insert, memtable_new,
-                                  memtable_release)
+                                  memtable_order, memtable_release)
 from ..memtable.node cimport (Node, Version, node_at, node_key, node_key_size, version_above, version_at, version_kind,
                               version_oldest)
 from ..status cimport NO_MEMORY, NO_OFFSET, fail
@@ -67,9 +67,9 @@ cdef int _copy_versions(const Memtable *old, const Node *node, const Cut *cut, M
     return status
 
 
-cdef Memtable *_copy(const Memtable *old, uint32_t partition, uint64_t after) noexcept nogil:
+cdef Memtable *_copy(Memtable *old, uint32_t partition, uint64_t after) noexcept nogil:
     cdef Memtable *fresh = memtable_new(old.capacity + SPARE_BYTES)
-    cdef uint32_t link = node_at(old.arena, old.head).next[0], i
+    cdef uint32_t link, i
     cdef int status = 0
     cdef VersionRef row
     cdef Cut cut
@@ -81,6 +81,8 @@ cdef Memtable *_copy(const Memtable *old, uint32_t partition, uint64_t after) no
         cut.oldest_late_ts = min(cut.oldest_late_ts, late_timestamp(row.value, row.value_size))
     fresh.first_log_segment, fresh.first_value_file = old.first_log_segment, old.first_value_file
     fresh.value_bytes = old.value_bytes
+    memtable_order(old)
+    link = node_at(old.arena, old.head).next[0]
     while link and status == 0:
         status = _copy_versions(old, node_at(old.arena, link), &cut, fresh)
         link = node_at(old.arena, link).next[0]

@@ -97,8 +97,9 @@ cdef void _evict(Cache *cache, Frame *newest, Frame **chain) noexcept nogil:
         else:
             _unlink(cache, frame, chain)
             cache.evictions += 1
-    if cache.hand != NULL:
-        prefetch(cache.hand)             # the next insert looks at it first
+    if cache.hand != NULL:               # the next insert looks at it first, and writes to these if it evicts it
+        prefetch(cache.hand.next)
+        prefetch(cache.hand.slot)
 
 
 # Drops the ring's reference to each frame once no reader can be about to retain it. Not under the mutex: guard_defer

@@ -40,6 +40,7 @@ cdef enum:
     SHORT_SUFFIX_BYTES = 16
     CACHE_LINE_BYTES = 64
     PREFETCHED_BYTES = 4096          # of a block
+    HEADER_LINES = 6                 # of a frame, which hold the descriptors of a usual block
     STEPS_BEFORE_SEEK = 8            # over versions of one key
 
 
@@ -63,6 +64,7 @@ cdef struct TablesCursor:
     const uint32_t *descriptors
     const char *ts_deltas
     const char *payload
+    const char *ahead                # about the payload of the block that comes next; only ever prefetched
     Buffer key
     OwnedBytes skipped_key           # the key that _next_key skips, if that takes a new block or a seek
     uint32_t fill_budget
@@ -146,6 +148,20 @@ cdef int _damaged(TablesCursor *cursor, const char *message, uint32_t number) no
     return fail(CORRUPTION, message, cursor.tables[cursor.position].path, cursor.reader.offsets[number])
 
 
+# Cached blocks lie anywhere in memory, so the processor cannot foresee the next. Its start is prefetched here, and a
+# part of its payload with each step. The frame may be evicted meanwhile, which does a prefetch no harm.
+cdef inline void _look_ahead(TablesCursor *cursor, uint32_t number, uint32_t payload_offset) noexcept nogil:
+    cdef const Frame *frame = NULL
+    cdef uint32_t line
+    if number < cursor.reader.block_count:
+        frame = <Frame *> load_ptr(<void **> &cursor.reader.frames[number])
+    if frame == NULL:
+        frame = cursor.frame
+    for line in range(HEADER_LINES):
+        prefetch(<const char *> frame + line * CACHE_LINE_BYTES)
+    cursor.ahead = frame.data + payload_offset
+
+
 cdef int _enter_block(TablesCursor *cursor, uint32_t number) noexcept nogil:
     cdef Frame *frame = NULL
     cdef const BlockHeader *header
@@ -170,10 +186,11 @@ cdef int _enter_block(TablesCursor *cursor, uint32_t number) noexcept nogil:
     cursor.row.key = cursor.key.data
     cursor.frame = frame
     cursor.block_number = number
-    cursor.last_block = number
     cursor.entry_count = header.entry_count
     cursor.payload_size = header.payload_size
     cursor.payload = frame.data + header.payload_offset
+    _look_ahead(cursor, number - 1 if number + 1 == cursor.last_block else number + 1, header.payload_offset)
+    cursor.last_block = number
     cursor.descriptors = block_descriptors(frame.data)
     cursor.ts_deltas = <const char *> (cursor.descriptors + header.entry_count)
     cursor.ts_width = header.ts_width
@@ -207,6 +224,8 @@ cdef int _show(TablesCursor *cursor, uint32_t entry) noexcept nogil:
     else:
         for i in range(cursor.ts_width):
             delta |= <uint64_t> <uint8_t> p[i] << (8 * i)
+    prefetch(cursor.ahead + start)
+    prefetch(cursor.ahead + start + CACHE_LINE_BYTES)
     _copy_suffix(cursor, cursor.payload + start, suffix_size)
     cursor.entry = entry
     cursor.row.key_size = cursor.prefix_size + suffix_size

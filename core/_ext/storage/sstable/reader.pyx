@@ -23,7 +23,7 @@ from ..cursors.cursor cimport RangeTombstone
 from ..disk.files cimport OPEN_READ, FileSystemHandle, file_close, file_pread_exact, file_size, fs_open
 from .frames cimport Frame, frame_new, frame_release
 from ..hashing cimport crc32c
-from ..platform cimport HUGE_PAGE_BYTES, add_u32, get_u32, get_u64, sub_u32
+from ..platform cimport HUGE_PAGE_BYTES, add_u32, get_u32, get_u64, relaxed_u32, set_relaxed_u32, sub_u32
 from ..status cimport CORRUPTION, NEWER_FORMAT, NO_MEMORY, NO_OFFSET, OK, fail, raise_status
 from .format cimport (BUCKET_SLOTS, MAX_LOCATOR_BITS, MAX_STORED_RAW_BYTES, PROPERTY_DELETE_COUNT, PROPERTY_ENTRY_COUNT,
                       PROPERTY_KEY_COUNT, PROPERTY_LARGEST, PROPERTY_MAX_TS, PROPERTY_MIN_TS, PROPERTY_RAW_BYTES,
@@ -74,6 +74,12 @@ cdef int _unpack_piece(TableReader *reader, const char *stored, uint64_t size, u
     return OK
 
 
+cdef inline void _note_layout(TableReader *reader, const BlockHeader *header) noexcept nogil:
+    if relaxed_u32(&reader.entry_bytes) == 0 and header.entry_count > 1:
+        set_relaxed_u32(&reader.first_entry_offset, header.payload_offset)
+        set_relaxed_u32(&reader.entry_bytes, (header.payload_size + header.entry_count // 2) // header.entry_count)
+
+
 cdef int reader_unpack_block(TableReader *reader, uint32_t number, const char *stored, Frame **out) noexcept nogil:
     cdef uint64_t offset = reader.offsets[number]
     cdef uint64_t size = reader.offsets[number + 1] - offset
@@ -91,6 +97,8 @@ cdef int reader_unpack_block(TableReader *reader, uint32_t number, const char *s
     if status < 0:
         frame_release(frame)
         return status
+    if number < reader.block_count:
+        _note_layout(reader, <const BlockHeader *> frame.data)
     out[0] = frame
     return OK
 

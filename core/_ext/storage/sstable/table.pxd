@@ -33,6 +33,9 @@ cdef struct TableReader:
     uint32_t block_count             # data blocks
     uint32_t index_block_count       # index partitions; they follow the data blocks in `offsets`
     uint32_t references              # atomic; its table holds one, each cursor on it one
+    # atomic; a guess at where an entry lies in its block, from the first block that was read; 0 until then
+    uint32_t first_entry_offset
+    uint32_t entry_bytes
     uint64_t *offsets                # [block_count + index_block_count + 1] where each block starts in the file
     char *top_index                  # decoded block: last key of each index partition -> its number
     FileHandle *file

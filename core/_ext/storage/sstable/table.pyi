@@ -33,6 +33,8 @@ class TableHandle:
     @property
     def tombstones(self) -> list[tuple[bytes, bytes, int]]:
         """The range tombstones, as (start, stop, ts) tuples."""
+    def count_tombstones(self, until_ts: int) -> int:
+        """How many of the range tombstones are not newer than `until_ts`."""
     def delete_when_unused(self) -> None:
         """Remove the file once its last reader has finished."""
     def is_shared(self) -> bool:

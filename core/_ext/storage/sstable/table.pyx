@@ -238,6 +238,7 @@ cdef int _load_block(Table *table, TableReader *reader, uint32_t number, bint ma
     cdef Frame *frame = NULL
     cdef int status
     if not may_block:
+        prefetch(&reader.offsets[number])    # for the caller's second attempt
         return BUSY
     status = reader_read_block(reader, number, &frame)
     if status < 0:
@@ -301,6 +302,17 @@ cdef int _get_older(Table *table, TableReader *reader, Frame *frame, uint32_t nu
         low = 0
 
 
+# Only the block's header and descriptors tell where an entry lies. Most tables have entries of similar sizes, so a
+# guess lets the wait for the entry's memory overlap that for theirs.
+cdef inline void _prefetch_payload(const TableReader *reader, const Frame *frame, uint32_t index) noexcept nogil:
+    cdef const char *entry = (frame.data + relaxed_u32(&reader.first_entry_offset)
+                              + <size_t> index * relaxed_u32(&reader.entry_bytes))
+    prefetch(entry - 32)
+    prefetch(entry + 32)
+    prefetch(entry + 96)
+    prefetch(entry + 160)
+
+
 cdef int table_get(Table *table, const char *key, size_t key_size, uint64_t hash_value, uint64_t snapshot,
                    bint may_block, VersionRef *out) noexcept nogil:
     cdef TableReader *reader = <TableReader *> load_ptr(<void **> &table.reader)
@@ -339,6 +351,7 @@ cdef int table_get(Table *table, const char *key, size_t key_size, uint64_t hash
                     return status
             prefetch(frame.data + 64)    # fetch the descriptors in parallel with the header
             prefetch(frame.data + 128)
+            _prefetch_payload(reader, frame, index)
             frame_touch(frame)
             if index >= (<BlockHeader *> frame.data).entry_count:
                 return _damaged(table, "a fingerprint names an entry that is not there")
@@ -384,6 +397,7 @@ cdef void table_prefetch_entry(Table *table, uint64_t hash_value, bint frame_is_
         index = slots[lowest_bit(matches)] & ((<uint32_t> 1 << reader.index_bits) - 1)
         prefetch(frame)
         prefetch(frame.data + 4 * <size_t> index + 48)       # about where its descriptor is
+        _prefetch_payload(reader, frame, index)
 
 
 # ---- Python interface
@@ -496,6 +510,13 @@ cdef class TableHandle:
         return [(PyBytes_FromStringAndSize(self.table.tombstones[i].start, self.table.tombstones[i].start_size),
                  PyBytes_FromStringAndSize(self.table.tombstones[i].stop, self.table.tombstones[i].stop_size),
                  self.table.tombstones[i].ts) for i in range(self.table.tombstone_count)]
+
+    def count_tombstones(self, uint64_t until_ts):
+        """How many of the range tombstones are not newer than `until_ts`."""
+        cdef uint32_t count = 0, i
+        for i in range(self.table.tombstone_count):
+            count += self.table.tombstones[i].ts <= until_ts
+        return count
 
     def delete_when_unused(self):
         """Remove the file once its last reader has finished."""

@@ -10,9 +10,8 @@ from libc.string cimport memcpy, memset
 
 from ..cursors.cursor cimport Cursor, VersionRef, compare_keys
 from ..guard cimport guard_enter, guard_exit
-from ..memtable.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_cursor, memtable_defer_order,
-                                  memtable_entry_bytes, memtable_insert, memtable_new, memtable_release,
-                                  memtable_restore_order)
+from ..memtable.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_cursor, memtable_entry_bytes,
+                                  memtable_insert, memtable_new, memtable_release)
 from ..platform cimport add_u64
 from ..sstable.block cimport KIND_PUT
 from ..sstable.cursor cimport tables_cursor
@@ -151,12 +150,10 @@ cdef int spill_write(Spill *spill, const RunFolder *folder) noexcept nogil:
     cdef Memtable *ordered = memtable_new(capacity + capacity // 4 + MEMTABLE_MIN_CAPACITY)
     if ordered == NULL:
         return _fail_no_memory()
-    memtable_defer_order(ordered)
     for i in range(spill.key_count):
         key = &spill.keys[i]
         status = status or memtable_insert(ordered, spill.arena + key.offset, key.size, key.hash_value,
                                            spill.spilled.count + i + 1, KIND_PUT, "", 0)
-    status = status or memtable_restore_order(ordered)
     if status == 0:
         source = memtable_cursor(ordered)
         status = _fail_no_memory() if source == NULL else runs_add(&spill.spilled.runs, folder, source, 0)

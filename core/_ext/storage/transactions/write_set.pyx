@@ -35,9 +35,9 @@ from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
 from ..cursors.gaps cimport gaps_clear, gaps_cut, gaps_free
 from ..hashing cimport key_hash, prefix_of_hash
 from ..interpreter cimport PyThreadState, release_gil, restore_gil
-from ..memtable.memtable cimport (memtable_add_tombstone, memtable_cursor, memtable_defer_order, memtable_get,
-                                  memtable_insert, memtable_new, memtable_release, memtable_restore_order)
-from ..cursors.read_cursor cimport covering_tombstone
+from ..memtable.memtable cimport (memtable_add_tombstone, memtable_cursor, memtable_find_tombstones, memtable_get,
+                                  memtable_insert, memtable_new, memtable_release)
+from ..cursors.tombstones cimport TombstoneSearch, fragment_search
 from ..platform cimport add_u64, load_u64, sub_u64
 from .runs cimport RunFolder, Runs, runs_add, runs_cursor, runs_free, runs_get, runs_join, runs_rollback
 from ..status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, WRITE_SET_FULL, fail, raise_status
@@ -335,7 +335,6 @@ cdef int _catch_up(WriteSet *write_set) noexcept nogil:
         write_set.index = memtable_new(capacity)
         if write_set.index == NULL:
             return _fail_no_memory()
-        memtable_defer_order(write_set.index)
         status = _index_rest(write_set)
         capacity *= 2
     return status
@@ -380,10 +379,6 @@ cdef int _get_by_index(WriteSet *write_set, const char *key, size_t key_size, ui
         newest = write_set.undone[interval - 1].after
         if newest == 0:
             return 0
-        if write_set.index.deferred:                        # an unsorted index finds only the newest version
-            status = memtable_restore_order(write_set.index)
-            if status < 0:
-                return status
 
 
 cdef int _get_by_runs(WriteSet *write_set, const char *key, size_t key_size, uint64_t hash_value,
@@ -411,7 +406,9 @@ cdef inline size_t _tombstone_count(const WriteSet *write_set) noexcept nogil:
 
 cdef int write_set_get(WriteSet *write_set, const char *key, size_t key_size, uint64_t hash_value,
                        VersionRef *out) noexcept nogil:
+    cdef TombstoneSearch search
     cdef uint64_t deleted_at
+    cdef size_t count
     cdef int status
     if write_set.operation_count <= WRITE_SET_LINEAR_OPERATIONS and write_set.runs == NULL:
         if write_set.filter[_filter_word(hash_value)] & _filter_bit(hash_value) or write_set.has_range_deletes:
@@ -425,10 +422,11 @@ cdef int write_set_get(WriteSet *write_set, const char *key, size_t key_size, ui
     status = _get_by_index(write_set, key, key_size, hash_value, out)
     if status == 0 and write_set.runs != NULL:
         status = _get_by_runs(write_set, key, key_size, hash_value, out)
-    if status < 0 or write_set.index.tombstone_count == 0:
+    if status < 0 or (count := _tombstone_count(write_set)) == 0:
         return status
-    deleted_at = covering_tombstone(write_set.index.tombstones, _tombstone_count(write_set), key, key_size, 0,
-                                    LAST_SEQUENCE)
+    search = fragment_search(key, key_size, write_set.index.tombstones[count - 1].ts)
+    memtable_find_tombstones(write_set.index, &search)
+    deleted_at = search.fragment.ts
     if deleted_at == 0 or (status and out.ts > deleted_at):
         return status
     out.kind = KIND_DELETE
@@ -440,8 +438,6 @@ cdef int write_set_get(WriteSet *write_set, const char *key, size_t key_size, ui
 
 cdef int write_set_cursor(WriteSet *write_set, Cursor **out) noexcept nogil:
     cdef int status = _catch_up(write_set)
-    if status == OK and write_set.index.deferred:
-        status = memtable_restore_order(write_set.index)
     if status < 0:
         return status
     out[0] = memtable_cursor(write_set.index)
@@ -509,8 +505,6 @@ cdef int _spill(WriteSet *write_set) noexcept nogil:
     if write_set.runs == NULL and status == OK:
         write_set.runs = <Runs *> calloc(1, sizeof(Runs))
         status = _fail_no_memory() if write_set.runs == NULL else OK
-    if status == OK and write_set.index.deferred:
-        status = memtable_restore_order(write_set.index)
     if status == OK:
         source = memtable_cursor(write_set.index)
         status = _fail_no_memory() if source == NULL else runs_add(write_set.runs, write_set.folder, source, 0)

@@ -311,7 +311,7 @@ cdef class _Job:
                 return NO_MEMORY
             self.versions_kept = 0
             self.pending_count = 0
-            self.retention.begin_key(source.key, source.key_size)
+            self.retention.begin_key(self.key.data, self.key.size)
         if ts > self.until_ts or not self.retention.needs_version(ts):
             return self.count_garbage(source.kind, source.value, source.value_size)
         if source.kind == KIND_DELETE and self.retention.bottommost and ts <= self.retention.horizon:

@@ -26,6 +26,8 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
 from ..cursors.cursor cimport RangeTombstone, compare_keys
+from ..cursors.tombstones cimport (TombstoneSearch, fragment_ends_before, fragment_search, tombstone_index_extend,
+                                   tombstone_index_free, tombstones_find)
 from ..sharding cimport LATE_PREFIX
 
 
@@ -34,6 +36,26 @@ cdef void *_allocate(size_t size) except NULL:
     if memory == NULL:
         raise MemoryError
     return memory
+
+
+cdef inline void _cover_add(Cover *cover, const RangeTombstone *tombstone) noexcept:
+    cover.tombstones[cover.count] = tombstone[0]
+    cover.count += 1
+
+
+cdef void _cover_free(Cover *cover) noexcept:
+    free(cover.tombstones)
+    tombstone_index_free(cover.index)
+
+
+cdef inline uint64_t _deleted_at(Cover *cover, const char *key, size_t key_size, uint64_t snapshot) noexcept nogil:
+    """The timestamp of the newest tombstone over the key that `snapshot` sees; 0: there is none."""
+    cdef TombstoneSearch search
+    if cover.count and (snapshot != cover.snapshot or fragment_ends_before(&cover.fragment, key, key_size)):
+        search = fragment_search(key, key_size, snapshot)
+        tombstones_find(cover.index, cover.tombstones, cover.count, &search)
+        cover.fragment, cover.snapshot = search.fragment, snapshot
+    return cover.fragment.ts
 
 
 @cython.final
@@ -63,20 +85,28 @@ cdef class Retention:
         free(self.snapshots)
         free(self.deeper)
         free(self.tombstones)
-        free(self.covering)
+        _cover_free(&self.old)
+        _cover_free(&self.kept)
 
     cdef int set_tombstones(self, list tombstones) except -1:
         cdef bytes start, stop
         cdef uint64_t ts
         cdef size_t i
         self.tombstones = <RangeTombstone *> _allocate(len(tombstones) * sizeof(RangeTombstone))
-        self.covering = <RangeTombstone **> _allocate(len(tombstones) * sizeof(RangeTombstone *))
+        self.old.tombstones = <RangeTombstone *> _allocate(len(tombstones) * sizeof(RangeTombstone))
+        self.kept.tombstones = <RangeTombstone *> _allocate(len(tombstones) * sizeof(RangeTombstone))
         self.tombstone_count = len(tombstones)
         self.keep_alive.append(tombstones)
         for i in range(self.tombstone_count):
             start, stop, ts = tombstones[i]
             self.tombstones[i] = RangeTombstone(<char *> start, <char *> stop, <uint32_t> len(start),
                                                 <uint32_t> len(stop), ts)
+            if ts <= self.horizon:
+                _cover_add(&self.old, &self.tombstones[i])
+            if self.needs_tombstone(&self.tombstones[i]):
+                _cover_add(&self.kept, &self.tombstones[i])
+        self.old.index = tombstone_index_extend(NULL, self.old.tombstones, self.old.count)
+        self.kept.index = tombstone_index_extend(NULL, self.kept.tombstones, self.kept.count)
         return 0
 
     def needed_tombstones(self, tombstones):
@@ -92,17 +122,20 @@ cdef class Retention:
                 needed.append((start, stop, ts))
         return sorted(needed)
 
-    cdef bint has_reader(self, uint64_t ts, uint64_t newer_ts) noexcept nogil:
+    cdef uint64_t first_reader(self, uint64_t ts) noexcept nogil:
         cdef size_t low = 0, high = self.snapshot_count, middle
-        if newer_ts > self.horizon:
-            return True
+        if ts >= self.horizon:
+            return ts
         while low < high:
             middle = (low + high) // 2
             if self.snapshots[middle] < ts:
                 low = middle + 1
             else:
                 high = middle
-        return low < self.snapshot_count and self.snapshots[low] < newer_ts
+        return min(self.snapshots[low], self.horizon) if low < self.snapshot_count else self.horizon
+
+    cdef bint has_reader(self, uint64_t ts, uint64_t newer_ts) noexcept nogil:
+        return newer_ts > self.horizon or self.first_reader(ts) < newer_ts
 
     cdef bint needs_tombstone(self, const RangeTombstone *tombstone) noexcept nogil:
         cdef size_t low = 0, high = self.deeper_count, middle
@@ -120,9 +153,7 @@ cdef class Retention:
 
     cdef void begin_key(self, const char *key, size_t key_size) noexcept nogil:
         cdef const KeyRange *deeper
-        cdef RangeTombstone *tombstone
-        cdef size_t i, count = 0
-        self.newer_ts = INFINITE_TS
+        self.key, self.key_size, self.newer_ts = key, key_size, <uint64_t> INFINITE_TS
         while self.deeper_at < self.deeper_count:
             deeper = &self.deeper[self.deeper_at]
             if compare_keys(deeper.largest, deeper.largest_size, key, key_size) >= 0:
@@ -132,37 +163,19 @@ cdef class Retention:
             key, key_size, self.deeper[self.deeper_at].smallest, self.deeper[self.deeper_at].smallest_size) < 0
         if key_size == 2 and key[0] == <char> LATE_PREFIX:   # its timestamp is a position in the log: late.pxd
             self.bottommost = False
-        while self.tombstone_at < self.tombstone_count:
-            tombstone = &self.tombstones[self.tombstone_at]
-            if compare_keys(tombstone.start, tombstone.start_size, key, key_size) > 0:
-                break
-            self.covering[self.covering_count] = tombstone
-            self.covering_count += 1
-            self.tombstone_at += 1
-        for i in range(self.covering_count):
-            tombstone = self.covering[i]
-            if compare_keys(key, key_size, tombstone.stop, tombstone.stop_size) < 0:
-                self.covering[count] = tombstone
-                count += 1
-        self.covering_count = count
 
     cdef bint needs_version(self, uint64_t ts) noexcept nogil:
-        cdef uint64_t end_ts = self.newer_ts
-        cdef size_t i
+        cdef uint64_t newer_ts = self.newer_ts
         self.newer_ts = ts
-        for i in range(self.covering_count):
-            if ts < self.covering[i].ts < end_ts:
-                end_ts = self.covering[i].ts
-        return self.has_reader(ts, end_ts)
+        if not self.has_reader(ts, newer_ts):
+            return False
+        # A tombstone that hides the version from its first reader hides it from all.
+        return ts >= self.horizon or self.old.count == 0 or _deleted_at(
+            &self.old, self.key, self.key_size, self.first_reader(ts)) <= ts
 
     cdef bint may_forget_ts(self, uint64_t ts) noexcept nogil:
-        cdef size_t i
-        if ts > self.floor_ts or not self.bottommost:
-            return False
-        for i in range(self.covering_count):
-            if self.needs_tombstone(self.covering[i]):
-                return False
-        return True
+        return ts <= self.floor_ts and self.bottommost and _deleted_at(
+            &self.kept, self.key, self.key_size, <uint64_t> INFINITE_TS) == 0
 
 
 def _merged_ranges(ranges):

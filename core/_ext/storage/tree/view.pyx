@@ -17,8 +17,8 @@ from ..memtable.memtable cimport (Memtable, memtable_cursor, memtable_find_tombs
                                   memtable_release, memtable_retain)
 from ..memtable.slots cimport prefetch_entry
 from ..platform cimport add_u32, load_u32, relaxed_u64, sub_u32
-from ..cursors.tombstones cimport (WANTS_ANY, TombstoneSearch, tombstone_index_extend, tombstone_index_free,
-                                   tombstone_search, tombstones_find)
+from ..cursors.tombstones cimport (WANTS_ANY, TombstoneSearch, tombstone_index_copy, tombstone_index_extend,
+                                   tombstone_index_free, tombstone_search, tombstones_find)
 from ..status cimport NO_MEMORY, NO_OFFSET, fail
 from ..sstable.table cimport Table, table_get, table_prefetch, table_prefetch_entry, table_release, table_retain
 from ..sstable.cursor cimport tables_cursor
@@ -116,7 +116,7 @@ cdef View *view_with_memtable(View *view, uint32_t index, Memtable *memtable) no
     if _append_tombstones(copy, view.tombstones, view.tombstone_count) < 0:
         view_release(copy)
         return NULL
-    copy.tombstone_index = tombstone_index_extend(NULL, copy.tombstones, copy.tombstone_count)
+    copy.tombstone_index = tombstone_index_copy(view.tombstone_index)
     return copy
 
 
@@ -214,7 +214,8 @@ cdef int _find_version(Partition *partition, const char *key, size_t key_size, u
     cdef uint32_t i
     cdef int status
     for i in range(partition.memtable_count):
-        memtable_prefetch(partition.memtables[i], hash_value)
+        if relaxed_u64(&partition.memtables[i].entry_count):    # even an empty one's slot is a cache miss
+            memtable_prefetch(partition.memtables[i], hash_value)
     for i in range(partition.level0_count):
         table_prefetch(partition.level0[i], hash_value)
     for i in range(partition.level_count):
@@ -223,7 +224,8 @@ cdef int _find_version(Partition *partition, const char *key, size_t key_size, u
         if table != NULL:
             table_prefetch(table, hash_value)
     for i in range(partition.memtable_count):
-        if memtable_get(partition.memtables[i], key, key_size, hash_value, snapshot, out):
+        if relaxed_u64(&partition.memtables[i].entry_count) and memtable_get(partition.memtables[i], key, key_size,
+                                                                             hash_value, snapshot, out):
             return 1
     for i in range(partition.level0_count):
         table = partition.level0[i]
@@ -479,14 +481,14 @@ cdef int view_find_tombstones(View *view, TombstoneSearch *search) noexcept nogi
     cdef Memtable *fullest = _with_most_tombstones(view)
     cdef Memtable *memtable
     cdef uint32_t i, j, size, longest
-    cdef int status = tombstones_find(view.tombstone_index, view.tombstones, view.tombstone_count, search)
+    cdef int status = 0
     if fullest != NULL:
         longest = load_u32(&fullest.tombstone_count)        # a writer may add more meanwhile
-        status = status or memtable_find_tombstones(fullest, search)
+        status = memtable_find_tombstones(fullest, search)
         for i in range(view.partition_count):
             for j in range(view.partitions[i].memtable_count):
                 memtable = view.partitions[i].memtables[j]
                 size = load_u32(&memtable.tombstone_count)
                 if size and not _ends_with(fullest.tombstones, longest, memtable.tombstones, size):
                     status = status or memtable_find_tombstones(memtable, search)
-    return status
+    return status or tombstones_find(view.tombstone_index, view.tombstones, view.tombstone_count, search)

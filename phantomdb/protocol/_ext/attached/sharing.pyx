@@ -18,7 +18,8 @@ from phantomdb.core._ext.storage.cursors.gaps cimport DeadKeys, Gap, gaps_clear
 from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, WORK_FLUSH
 from phantomdb.core._ext.storage.log.writer cimport log_current_segment, log_wait_durable
 from phantomdb.core._ext.storage.memtable.arena cimport arena_adopt, arena_unmap
-from phantomdb.core._ext.storage.memtable.memtable cimport MEMTABLE_MAX_HEIGHT, memtable_new, memtable_release
+from phantomdb.core._ext.storage.memtable.memtable cimport (MEMTABLE_MAX_HEIGHT, memtable_new, memtable_order,
+                                                            memtable_release)
 from phantomdb.core._ext.storage.memtable.node cimport node_at
 from phantomdb.core._ext.storage.platform cimport (add_u32, add_u64, load_u64, mutex_destroy, mutex_init, mutex_lock,
                                                    mutex_trylock, mutex_unlock, store_ptr, store_u64)
@@ -146,6 +147,7 @@ cdef class SharingEngine(Engine):
             free(shared)
             return error_detail().status
         if memtable.entry_count:
+            memtable_order(memtable)
             memcpy(arena, memtable.arena, memtable.used)
         node_at(arena, memtable.head).shape = MEMTABLE_MAX_HEIGHT
         move_arena(memtable, arena)
@@ -218,6 +220,9 @@ cdef class SharingEngine(Engine):
         cdef uint32_t tombstone_count = first.tombstone_count
         cdef uint64_t rule_changes = (<Sharding *> self.sharding).rule_changes
         cdef int status = Engine._apply(self, payload, size, ts)
+        cdef uint32_t i
+        for i in range(self.partition_count):               # the workers' cursors cannot: they may only read
+            memtable_order(self.view.partitions[i].memtables[0])
         if first.tombstone_count != tombstone_count or (<Sharding *> self.sharding).rule_changes != rule_changes:
             add_u64(&self.page.view_number, 1)
         if self.gaps.count or self.page.gap_count:

@@ -585,6 +585,41 @@ def test_threads_share_syncs() -> None:
     assert len(lost.recovered) == 8 * waits
 
 
+def test_a_segment_is_begun_while_a_release_waits_for_the_disk() -> None:
+    def fill_a_segment(operation: str) -> None:
+        number = log.current_segment
+        writer = threading.Thread(target=lambda: [log.append(b"x" * 200, 1) for _ in range(FIT + 1)])
+        writer.start()
+        writer.join(30)
+        if log.current_segment > number:
+            passed.add(operation)
+
+    class Disk(SlowSyncs):
+        def open(self, path: str, mode: int) -> FileLike:
+            return File(self, self.disk.open(path, mode))
+
+        def unlink(self, path: str) -> None:
+            if is_releasing:
+                fill_a_segment("unlink")
+            self.disk.unlink(path)
+
+    class File(SlowFile):
+        def sync(self) -> None:
+            if is_releasing:
+                fill_a_segment("sync")
+            self.inner.sync()
+
+    passed, is_releasing = set[str](), False
+    log = open_log("/", fs=BridgedFileSystem(Disk(MemoryFileSystem())))
+    for _ in range(6 * FIT):
+        log.append(b"x" * 200, 1)
+    is_releasing = True
+    log.release(log.current_segment)
+    is_releasing = False
+    assert passed == {"sync", "unlink"}
+    log.close()
+
+
 def test_no_record_is_lost_while_threads_switch_and_release_segments(folder: Path) -> None:
     log = LogProbe(PosixFileSystem(), folder, SEGMENT, True)
     stop = threading.Event()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from random import Random
 
 import pytest
 from hypothesis import given, settings
@@ -74,20 +75,42 @@ def test_any_history_equals_the_model(inserted: list[Entry], targets: list[bytes
     assert memtable.entry_count == len(inserted)
 
 
+@pytest.mark.parametrize("seed", range(6))
+def test_keys_are_in_order_however_many_arrive_between_two_scans(seed: int) -> None:
+    """Keys of a few families, which tie in their first words and differ in length or by zeros at the end."""
+    random, memtable, present = Random(seed), MemtableHandle(MIB), set[bytes]()
+    families = [b"", b"\0" * 7, b"table-1", b"table-10", b"table-2" * 5, b"\xff" * 15][seed % 3 :]
+    for count in random.sample([1, 2, 31, 32, 33, 200, 1500], 7):
+        for _ in range(count):
+            key = random.choice(families) + bytes(random.choices(b"\0a\xff", k=random.randrange(18)))
+            memtable.insert(key, 1, PUT, b"")
+            present.add(key)
+        is_reverse = random.random() < 0.5
+        assert [row[0] for row in memtable.scan(reverse=is_reverse)] == sorted(present, reverse=is_reverse)
+
+
+def test_keys_that_are_prefixes_of_each_other_are_ordered() -> None:
+    memtable, nested = MemtableHandle(8 * MIB), [b"\0" * size for size in range(0, 3000, 3)]
+    for key in Random(1).sample(nested, len(nested)):
+        memtable.insert(key, 1, PUT, b"")
+    assert [row[0] for row in memtable.scan()] == nested
+
+
+@pytest.mark.parametrize(
+    ("move", "arguments"), [("first", ()), ("last", ()), ("seek", (b"a",)), ("seek_before", (b"z",))]
+)
+def test_a_seek_meets_a_key_that_is_newer_than_its_cursor(move: str, arguments: tuple[bytes, ...]) -> None:
+    memtable = MemtableHandle(4096)
+    cursor = MemtableCursor(memtable)
+    memtable.insert(b"k", 1, PUT, b"")
+    assert getattr(cursor, move)(*arguments) == (b"k", 1, PUT, b"")
+
+
 @pytest.mark.slow
-@given(commits, st.integers(0, 60), st.integers(0, 60))
-def test_deferred_order_gives_the_same_memtable(inserted: list[Entry], start: int, count: int) -> None:
-    memtable, model = MemtableHandle(64 << 10), Model()
-    for i, entry in enumerate(inserted):
-        if i == start:
-            memtable.defer_order()
-        if i == start + count:
-            memtable.restore_order()
-        memtable.insert(*entry)
-        model.insert(*entry)
-    if start < len(inserted) <= start + count:
-        memtable.restore_order()
-    check_equal(memtable, model, [entry[0] for entry in inserted])
+def test_more_keys_than_one_sort_takes_are_ordered() -> None:
+    memtable = MemtableHandle(64 * MIB)
+    fill(memtable, 0, 700_000, value_size=16)
+    assert walk(memtable) == 700_000
 
 
 @pytest.mark.slow
@@ -160,8 +183,6 @@ def test_an_empty_memtable_scans_as_empty() -> None:
     ] == [None] * 7
     assert memtable.scan() == memtable.scan(reverse=True) == []
     assert memtable.timestamps is None
-    memtable.defer_order()
-    memtable.restore_order()
     memtable.insert(b"", 7, PUT, b"")
     assert memtable.scan() == [(b"", 7, PUT, b"")] and memtable.timestamps == (7, 7)
 
@@ -307,13 +328,12 @@ def test_a_seek_finds_its_key_during_concurrent_inserts() -> None:
     assert memtable.entry_count == 12_001
 
 
-def test_inserts_keep_a_restored_order() -> None:
+def test_a_late_key_finds_its_place_among_sorted_ones() -> None:
     for late in range(-1, 60, 2):
         memtable = MemtableHandle(64 << 10)
-        memtable.defer_order()
         for i in range(58, -1, -2):
             memtable.insert(b"%02d" % (i + 10), 1, PUT, b"")
-        memtable.restore_order()
+        assert len(memtable.scan()) == 30
         memtable.insert(b"%02d" % (late + 10), 1, PUT, b"")
         assert [row[0] for row in memtable.scan()] == sorted(b"%02d" % (i + 10) for i in [late, *range(0, 60, 2)])
 
@@ -331,10 +351,8 @@ def test_a_memtable_in_the_arena_of_a_freed_one_is_empty() -> None:
         memtable = MemtableHandle(capacity)
         assert memtable.scan() == [] and memtable.get(b"00007", NEWEST) is None
         written = [(b"%05d" % number, 1, PUT, b"\xff" * (100 + turn)) for number in range(10_000)]
-        memtable.defer_order()
         for entry in reversed(written):
             memtable.insert(*entry)
-        memtable.restore_order()
         assert memtable.scan() == written
         del memtable
     assert other.scan() == []
