@@ -120,7 +120,7 @@ class Options(Declared):
     value_file_bytes: int = _stored(
         number(256 * _MIB, 64 * _KIB, 64 << 30, "bytes", "size at which a value file is ended")
     )
-    log_segment_bytes: int = number(16 * _MIB, 64 * _KIB, 1 << 30, "bytes", "size of a write-ahead log segment")
+    log_segment_bytes: int = number(16 * _MIB, 64 * _KIB, 1 << 30, "bytes", "largest size of a log segment")
     replicated: bool = flag(
         False, "the database is one node's of a cluster, which commits by majority; servers set it themselves"
     )

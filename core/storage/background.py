@@ -39,7 +39,7 @@ from phantomdb.core.errors import (
 from phantomdb.core.storage import consumers, limits, picker
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.picker import Compaction
-from phantomdb.core.storage.reserve import reserve_of, segment_bytes
+from phantomdb.core.storage.reserve import reserve_of, segment_bytes, usual_segment_bytes
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.storage.tree import TableMeta, table_meta
 from phantomdb.core.storage.writability import Writability
@@ -242,7 +242,7 @@ class Background:
         if self.store.replica is not None:
             needed_bytes += self.options.log_kept_bytes
         count = self.control.current_log_segment() - self.store.tree.first_log_segment
-        return count > needed_bytes // self.options.log_segment_bytes + limits.SHORT_SEGMENTS
+        return count > needed_bytes // usual_segment_bytes(self.options) + limits.SHORT_SEGMENTS
 
     # ---------------------------------------------------------------- flush
 
@@ -441,9 +441,7 @@ class Background:
         snapshots, horizon = self._collectable()
         horizon_ts, is_idle = min([horizon, *snapshots]), self._is_quiet and not self._busy
         expired = {
-            table.number
-            for table in tree.tables()
-            if table.tombstone_count and any(ts <= horizon_ts for *_, ts in self.store.handles[table.number].tombstones)
+            table.number for table in tree.tables() if table.tombstone_count and self._is_expired(table, horizon_ts)
         }
         best: Compaction | None = None
         for partition, levels in enumerate(tree.partitions):
@@ -464,6 +462,12 @@ class Background:
             if choice is not None and (best is None or choice.score > best.score):
                 best = choice
         return best and self._within_room(best)
+
+    def _is_expired(self, table: TableMeta, horizon_ts: int) -> bool:
+        """Whether a rewrite would drop a noticeable share of the table's range tombstones. Those of a queue expire one
+        by one, and each would be a reason to rewrite all others. Requires store.mutex."""
+        count = self.store.handles[table.number].count_tombstones(horizon_ts)
+        return limits.RESTING_WASTE_PARTS * count >= table.tombstone_count
 
     def _within_room(self, job: Compaction) -> Compaction:
         """Requires store.mutex."""

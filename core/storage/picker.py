@@ -220,7 +220,7 @@ def pick(
 
     `busy`: numbers of the tables being compacted. `pointers`: the last compacted key of each level. `collect`: value
     files to empty. `horizon_ts`: readers need, at or below this timestamp, only the newest version of each key.
-    `expired`: the tables that have a range tombstone at or below it.
+    `expired`: the tables that have enough range tombstones at or below it.
     """
     picker = _Picker(partition, levels, options, frozenset(busy))
     urgency = scores(levels, options)

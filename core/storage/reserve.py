@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from phantomdb.core._ext.storage.control import COMPACT, LOG, EngineControl
 from phantomdb.core._ext.storage.disk.files import CREATE, File, FileSystem
 from phantomdb.core.errors import DatabaseClosed, StorageError
+from phantomdb.core.storage import limits
 from phantomdb.core.storage.file_names import run_name
 from phantomdb.core.storage.tree import Tree, total_bytes
 
@@ -42,6 +43,7 @@ SMALL_FILE_BYTES = 8 << 20  # the file is no larger than the stores, or than thi
 AMPLE_BYTES = 16 * MAX_BYTES  # with more free space there is no file
 SEGMENT_PARTS: Final = 16  # a log segment takes about one part in so many of the free space
 SHORTEST_SEGMENT_BYTES: Final = 128 << 10
+QUICK_SEGMENT_BYTES: Final = 4 << 20  # a writer would fill shorter ones before the next is prepared
 UNLIMITED_BYTES: Final = 1 << 62
 RESERVE_FILES = 64  # that a disk should be able to create
 LOOK_S = 0.05  # between two looks at a disk, at least
@@ -80,11 +82,20 @@ def largest_file_bytes(total: int) -> int:
     return max(total // PARTS, MIN_BYTES) // FILES
 
 
+def usual_segment_bytes(options: Options) -> int:
+    """Returns the size of log segments on a disk with ample room. A log keeps some three more than its records fill, so
+    they are no larger than a flush releases at a time. A node's log is mostly kept for other nodes."""
+    if options.replicated:
+        return options.log_segment_bytes
+    return min(options.log_segment_bytes, max(options.memtable_bytes // limits.MAX_MEMTABLES, QUICK_SEGMENT_BYTES))
+
+
 def segment_bytes(free: int, options: Options, present: int = 0) -> int:
     """Returns the size for the next segments of a log, on a disk with so many bytes free. The `present` size stays
     while it is near enough, since each change frees or takes space itself."""
-    size = min(max(free // SEGMENT_PARTS, SHORTEST_SEGMENT_BYTES), options.log_segment_bytes)
-    is_near = size < options.log_segment_bytes and size // 2 < present < size * 3 // 2
+    usual = usual_segment_bytes(options)
+    size = min(max(free // SEGMENT_PARTS, SHORTEST_SEGMENT_BYTES), usual)
+    is_near = size < usual and size // 2 < present < size * 3 // 2
     return present if is_near else size
 
 

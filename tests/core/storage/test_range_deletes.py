@@ -58,3 +58,65 @@ def test_each_snapshot_finds_its_own_among_hundreds(bounds: int, flushes: bool) 
             assert list(snapshot.scan(low, high)) == expected == list(snapshot.scan(low, high, reverse=True))[::-1]
             found = [db.kv.changed_since(snapshot.timestamp, key, key + b"\0") for key in KEYS]
             assert found == [changed[key] > seen + 1 for key in KEYS]
+
+
+def numbered(number: int) -> bytes:
+    return b"%09d" % number
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("shape", ["from the start", "from the last trim", "to the end"])
+def test_a_queue_is_trimmed_by_tens_of_thousands_of_ranges(shape: str) -> None:
+    """This would take minutes if a read, a flush or a compaction compared each key with each tombstone."""
+    count, is_reverse = 20_000, shape == "to the end"
+    with phantomdb.open("/db", file_system=MemoryFileSystem(can_crash=False), durability="none") as db:
+        past = {}
+        for step in range(count):
+            job = numbered(number := count - step if is_reverse else step)
+            db.kv.put(job, b"job")
+            assert list(db.kv.scan(reverse=is_reverse, limit=1)) == [(job, b"job")]
+            if step % 4500 == 0:
+                past[job] = db.kv.snapshot()
+            start = numbered(0) if shape == "from the start" else job
+            db.kv.delete_range(start, None if is_reverse else numbered(number + 1))
+            if step == count // 2:
+                db.flush()
+        db.kv.compact()
+        assert list(db.kv.scan()) == []
+        for job, snapshot in past.items():
+            with snapshot:
+                assert list(snapshot.scan()) == [(job, b"job")]
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_transaction_reads_through_hundreds_of_its_own_and_of_committed_ones(seed: int) -> None:
+    def change(keys: phantomdb.KeySpace) -> None:
+        first = random.randrange(len(KEYS) - 1)
+        start, stop = KEYS[first], KEYS[min(first + random.choice([1, 2, 9]), len(KEYS) - 1)]
+        keys.delete_range(start, stop)
+        for key in [key for key in rows if start <= key < stop]:
+            del rows[key]
+        for key in random.sample(KEYS, 2):
+            keys.put(key, rows.setdefault(key, random.randbytes(4)))
+
+    random, rows = Random(seed), dict[bytes, bytes]()
+    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
+        for _ in range(100):
+            change(db.kv)
+        with db.transaction() as transaction:
+            for _ in range(100):
+                change(transaction.kv)
+                assert [transaction.kv.get(key) for key in KEYS] == [rows.get(key) for key in KEYS]
+                assert list(transaction.kv.scan()) == sorted(rows.items())
+                assert list(transaction.kv.scan(reverse=True)) == sorted(rows.items(), reverse=True)
+
+
+def test_a_table_is_not_rewritten_for_each_tombstone_that_expires() -> None:
+    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
+        timestamps = []
+        for number in range(64):
+            db.kv.delete_range(numbered(0), numbered(number + 1))
+            timestamps.append(db.store.engine.visible_timestamp)
+        db.flush()
+        (table,) = db.store.tree.tables()
+        assert [db.store.background._is_expired(table, ts) for ts in timestamps] == [False] * 3 + [True] * 61
