@@ -28,6 +28,7 @@ from phantomdb.core.errors.statements import LockNotAvailable, QueryError, Undef
 from phantomdb.core.python_functions.results import require_finished
 from phantomdb.core.query.sessions.settings import IN_MIGRATION
 from phantomdb.server.apps import FAILOVER_ERRORS
+from phantomdb.server.ending import Terminated
 
 if TYPE_CHECKING:
     from phantomdb.app.migration_files import Migration
@@ -185,17 +186,27 @@ def _run_python(session: AnySession, migration: Migration) -> None:
         if not callable(function := getattr(module, "migrate", None)):
             raise MigrationFailed(f"{migration.name} needs a function migrate(db)")
         require_finished(function(session), "migrate()")
-    except (Exception, SystemExit) as error:  # whatever the program's code raises
-        if isinstance(error, SystemExit) and not error.code:  # a server's SIGTERM
-            raise
+    except Terminated:
+        raise
+    except (Exception, SystemExit) as error:  # noqa: BLE001 - whatever the program's code raises
+        try:
+            _require_transaction(session, migration)
+        except MigrationFailed as failure:
+            raise failure from error
+        except PhantomError:  # the transaction has failed, so it is still open
+            pass
         lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == path]
         _fail(migration, lines[-1] if lines else None, error)
 
 
+def _require_transaction(session: AnySession, migration: Migration) -> None:
+    if session.sql("SELECT pg_catalog.current_setting(?, true)", [IN_MIGRATION]).scalar() != "on":
+        raise MigrationFailed(f"{migration.name} has ended its transaction, so parts of it may be committed")
+
+
 def _commit(session: AnySession, migrations: Sequence[Migration], migration: Migration) -> None:
     try:
-        if session.sql("SELECT pg_catalog.current_setting(?, true)", [IN_MIGRATION]).scalar() != "on":
-            raise MigrationFailed(f"{migration.name} has ended its transaction, so parts of it may be committed")
+        _require_transaction(session, migration)
         session.sql("SET SESSION AUTHORIZATION DEFAULT; RESET ROLE")
         session.sql(RECORD, [migration.number, migration.name, migration.digest])
         session.sql("COMMIT")

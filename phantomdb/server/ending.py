@@ -37,6 +37,10 @@ log = logging.getLogger("phantomdb.server")
 _told = threading.Event()  # the process was told to end
 
 
+class Terminated(SystemExit):
+    """The exit that a signal causes, which code that runs a program's functions must not take for theirs."""
+
+
 class Ending:
     """Why the server ends, and the timer of its shutdown. Any thread may call told() and fail()."""
 
@@ -113,7 +117,7 @@ class Ending:
     def _exit(self, number: int, _frame: FrameType | None) -> None:
         """Runs before uvicorn installs its handlers, and when it re-raises the signal after its shutdown."""
         self.told(number)
-        sys.exit()
+        raise Terminated
 
     def _hang_up(self, number: int, _frame: FrameType | None) -> None:
         self.told(number)

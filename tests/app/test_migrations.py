@@ -196,6 +196,8 @@ IN_PYTHON = f"def migrate(db):\n    db.sql({HALF!r})\n"
         ("3.py", f"{IN_PYTHON}    raise SystemExit('no')", "3.py, line 3: SystemExit: no"),
         ("3.py", f"{IN_PYTHON}    try: db.sql('SELECT 1 / 0')\n    except Exception: pass", "transaction is aborted"),
         ("3.py", f"{IN_PYTHON}    db.sql('ROLLBACK')", "3.py has ended its transaction"),
+        ("3.py", f"{IN_PYTHON}    db.sql('ROLLBACK'); 1 / 0", "3.py has ended its transaction"),
+        ("3.py", f"{IN_PYTHON}    raise SystemExit", "3.py, line 3: SystemExit"),
         ("3.py", f"{IN_PYTHON}    )", "(3.py, line 3)"),
         ("3.py", f"async {IN_PYTHON}", "it has returned a coroutine"),
         ("3.py", "def upgrade(): ...", "3.py needs a function migrate(db)"),
