@@ -56,6 +56,10 @@ class TransactionKeyValue(Resource, TransactionKeySpace):
         super().__init__(core, prefix)
         self._core, self._term, self._holder = core, term, holder
 
+    def range_scan(self, start: bytes | None, count: int) -> list[tuple[bytes, bytes]]:
+        """The first `count` pairs from `start` on."""
+        return list(self.scan(start, None, False, count))
+
     def get_for_update(self, key: bytes, *, timeout_s: float = LOCK_TIMEOUT_S) -> bytes | None:
         """get(), after waiting until no other transaction holds `key` by get_for_update.
 

@@ -247,6 +247,18 @@ def test_a_scan_keeps_to_its_bounds(db: phantomdb.Database) -> None:
     assert list(db.kv) == list(db.kv.scan())
 
 
+def test_transactions_and_sessions_have_the_reading_calls_of_keys(db: phantomdb.Database) -> None:
+    db.kv.put(b"a", b"1")
+    with db.transaction() as txn:
+        txn.kv.write({b"b": b"2", b"c": b"3"})
+        assert txn.kv.range_scan(None, 2) == [(b"a", b"1"), (b"b", b"2")] and b"c" in txn.kv
+    with db.session() as session:
+        assert session.kv.range_scan(b"c", 2) == [(b"c", b"3")] and b"c" in session.kv and b"d" not in session.kv
+        with session.transaction() as txn:
+            txn.kv.delete(b"a")
+            assert txn.kv.range_scan(None, 1) == [(b"b", b"2")] and b"a" not in txn.kv
+
+
 def test_a_scan_keeps_to_its_limit(db: phantomdb.Database) -> None:
     rows = [(b"%04d" % number, b"x") for number in range(2000)]
     db.kv.write(rows)

@@ -59,7 +59,10 @@ class SessionKeyValue:
     get, multi_get = _checked(KeySpace.get, Role.READER), _checked(KeySpace.multi_get, Role.READER)
     scan, write = _checked(KeySpace.scan, Role.READER), _checked(KeySpace.write, Role.WRITER)
     put, delete = _checked(KeySpace.put, Role.WRITER), _checked(KeySpace.delete, Role.WRITER)
-    delete_range = _checked(KeySpace.delete_range, Role.WRITER)
+    range_scan, delete_range = _checked(KeySpace.range_scan, Role.READER), _checked(KeySpace.delete_range, Role.WRITER)
+
+    def __contains__(self, key: bytes) -> bool:
+        return key in self._keys(Role.READER)
 
     @like(TransactionKeyValue.get_for_update)
     def get_for_update(self, key: bytes, *, timeout_s: float) -> bytes | None:
