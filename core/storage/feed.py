@@ -16,6 +16,7 @@ MOST_BATCH_BYTES = 2 << 30  # of one commit, in memory: five million small rows
 ROWS_PREFIX = 0x74  # the only keyspace with a feed whose keys may lie in groups
 ID_BYTES = 4  # of a table or index, at the beginning of its keys there
 LARGE_VALUES = 1 << 31  # in an id: the table's large values, and the marks of its order of writes
+WHOLE_BYTES = 64 << 10  # of a batch, below which it costs more to ask what is wanted than to read it
 WAIT_MS = 200  # longest wait without the GIL, so that Ctrl-C takes effect
 
 # Called with a timestamp, it names the tables whose changes the reader needs up to there; None: all.
@@ -114,7 +115,7 @@ def _own_cursor(
         cursor = FeedCursor(store.engine, prefix, from_ts, complete_from_ts, most_batch_bytes)
         if store.log_complete_from_ts == complete_from_ts:  # else needed segments may be gone
             if prefixes is not None:
-                cursor.narrow(prefixes, ID_BYTES)
+                cursor.narrow(prefixes, ID_BYTES, WHOLE_BYTES if isinstance(prefixes, _WantedIds) else 0)
             return cursor
         cursor.close()
 

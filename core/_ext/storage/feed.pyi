@@ -32,8 +32,9 @@ class FeedCursor:
         """Does nothing: wait() notices a newer snapshot of this engine by itself."""
     def wait(self, timeout_ms: int) -> None:
         """Waits until a batch newer than the last one may be available, or until the timeout."""
-    def narrow(self, beginnings: Container[bytes], size: int) -> None:
-        """From now on, large batches leave out the keys whose first `size` bytes are not among `beginnings`, which may
-        change between two batches. Range deletes stay, and so does the first change of each batch."""
+    def narrow(self, beginnings: Container[bytes], size: int, whole_bytes: int) -> None:
+        """From now on, batches leave out the keys whose first `size` bytes are not among `beginnings`, which may change
+        between two batches. Range deletes stay, and so do the changes that begin in the first `whole_bytes` of a batch.
+        """
     def close(self) -> None:
         """Releases the pinned log segment and versions."""

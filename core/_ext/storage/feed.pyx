@@ -43,7 +43,6 @@ from .tree.view cimport (Partition, View, view_find_tombstones, view_release, vi
 cdef enum:
     SYNC_WAIT_MS = 10                # polling interval while waiting for a sync in progress
     CHANGE_BYTES = 300               # approximate memory of a change, besides its key and value
-    WHOLE_BYTES = 65536              # of a batch, below which it costs more to ask what is needed than to read it
 
 WINDOW_BYTES = 64 << 20              # of batches that are rebuilt from versions at a time
 
@@ -82,6 +81,7 @@ cdef class FeedCursor:
     cdef uint64_t max_batch_bytes        # in memory
     cdef object beginnings               # of the keys that the reader needs; None: it needs all
     cdef size_t beginning_size
+    cdef size_t whole_bytes              # of each batch, which are read without a look at `beginnings`
     cdef bytes beginning                 # of the last key that next_batch() has looked at
     cdef bint is_beginning_needed
 
@@ -110,8 +110,8 @@ cdef class FeedCursor:
             else:
                 self._catch_up(from_ts, self.position_ts, bytes([prefix]), None)
 
-    def narrow(self, beginnings not None, size_t size):
-        self.beginnings, self.beginning_size = beginnings, size
+    def narrow(self, beginnings not None, size_t size, size_t whole_bytes):
+        self.beginnings, self.beginning_size, self.whole_bytes = beginnings, size, whole_bytes
 
     cdef bint is_needed(self, const char *key, size_t key_size) except -1:
         """Whether the reader needs the change of an internal key."""
@@ -303,8 +303,8 @@ cdef class FeedCursor:
                 raise ValueError("a log record holds a malformed batch")
             if operation.key_size == 0 or <uint8_t> operation.key[0] != self.prefix:
                 continue
-            if size > WHOLE_BYTES and not (operation.kind == KIND_RANGE_DELETE
-                                           or self.is_needed(operation.key, operation.key_size)):
+            if size > self.whole_bytes and not (operation.kind == KIND_RANGE_DELETE
+                                                or self.is_needed(operation.key, operation.key_size)):
                 continue
             size += CHANGE_BYTES + operation.key_size + operation.value_size
             if size > self.max_batch_bytes:
