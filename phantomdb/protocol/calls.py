@@ -111,7 +111,7 @@ class Call:
 
     @cached_property
     def _types(self) -> list[tuple[str, object, frozenset[object]]]:
-        """Each argument, with the classes whose values need no closer look."""
+        """Each argument, with the classes and the literal texts that need no closer look."""
         types = [(name, str if kind is WORD else kind) for name, kind in {**self.arguments, **self.optional}.items()]
         return [(name, kind, frozenset(_choices(kind))) for name, kind in types]
 
@@ -121,8 +121,8 @@ class Call:
             names = [name for name, kind in self.arguments.items() if kind is not WORD]
             wanted = ", ".join([*names, *[f"optionally {name}" for name in self.optional]]) or "no arguments"
             raise InvalidArgument(f"{self.title} takes {wanted}, each as an element of the message")
-        for (name, kind, classes), value in zip(self._types, given, strict=False):
-            if type(value) not in classes and Any not in classes:
+        for (name, kind, plain), value in zip(self._types, given, strict=False):
+            if not (type(value) in plain or Any in plain or (type(value) is str and value in plain)):
                 try:
                     msgspec.convert(value, kind, builtin_types=(bytes,))
                 except msgspec.ValidationError as error:
@@ -132,7 +132,7 @@ class Call:
 def _choices(kind: object) -> tuple[object, ...]:
     if get_origin(kind) is Annotated and get_args(kind)[0] is Any:
         return (Any,)
-    return get_args(kind) if isinstance(kind, UnionType) else (kind,)
+    return get_args(kind) if get_origin(kind) in (UnionType, Literal) else (kind,)
 
 
 WORD = object()  # as the type of an argument: its value is its name
