@@ -14,12 +14,13 @@ T = TypeVar("T")
 PORTION_BYTES = 2 << 20
 FIRST_ROWS = 2  # of a portion, which tell how wide the next are
 GROWTH = 8
+STEP_ROWS = 64  # that are fetched at a time, at most, since rows may suddenly get wider
 
 
 def portion(fetch: Callable[[int], list[T]], most_rows: int, most_bytes: int = PORTION_BYTES) -> tuple[list[T], bool]:
     """Returns the next rows, and whether more may follow. `fetch` gives as many as it is asked for, or the rest.
 
-    Only a few rows are measured, so the portion is larger if rows suddenly get wider."""
+    Only its last STEP_ROWS can take the portion far beyond `most_bytes`."""
     rows, size, count = list[T](), 0, FIRST_ROWS
     while (count := min(count, most_rows - len(rows))) > 0:
         rows += (more := fetch(count))
@@ -27,7 +28,7 @@ def portion(fetch: Callable[[int], list[T]], most_rows: int, most_bytes: int = P
             return rows, False
         row_bytes = 1 + max(size_of(more[0]), size_of(more[count // 2]), size_of(more[-1]))
         size += count * row_bytes
-        count = min(GROWTH * count, (most_bytes - size) // row_bytes)
+        count = min(GROWTH * count, STEP_ROWS, (most_bytes - size) // row_bytes)
     return rows, True
 
 

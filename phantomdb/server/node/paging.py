@@ -5,19 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
-from phantomdb.core.query.result.portions import portion
-from phantomdb.protocol.values import packed
+from phantomdb.core._ext.rows.spilling.holding import size_of
+from phantomdb.core.query.result.portions import STEP_ROWS, portion
 
 T = TypeVar("T")
 PAGE_BYTES = 8 << 20  # of a part of a portion whose items have suddenly got wider
-SAMPLES = 8  # items of a page that are encoded to estimate its size
 
 
 def paged(take: Callable[[int], list[T]], count: int) -> tuple[list[T], Iterator[list[T]] | None]:
     """The first page, and the others if there may be any. `take` gives so many of the next items, or the rest. Only one
     portion is in memory at a time; the others stay with their result, which draws on the account and can spill."""
     items, has_more = portion(take, count)
-    if not has_more and _fitting(items) >= len(items):
+    if not has_more and _is_one_page(items):
         return items, None
     pages = _pages(items, take, count)
     return next(pages), pages
@@ -25,17 +24,19 @@ def paged(take: Callable[[int], list[T]], count: int) -> tuple[list[T], Iterator
 
 def _pages(items: list[T], take: Callable[[int], list[T]], count: int) -> Iterator[list[T]]:
     while items:
-        size = _fitting(items)
-        yield from (items[start : start + size] for start in range(0, len(items), size))
+        yield from [items] if _is_one_page(items) else _cut(items)
         items, _ = portion(take, count)
 
 
-def _fitting(items: list[T]) -> int:
-    """How many items like these a page takes."""
-    if len(items) <= SAMPLES:
-        return SAMPLES
-    samples = items[:: len(items) // SAMPLES]
-    try:
-        return max(1, PAGE_BYTES * len(samples) // len(packed(samples)))
-    except (TypeError, ValueError):  # encoding the answer reports it
-        return len(items)
+def _is_one_page(items: list[T]) -> bool:
+    return size_of(items) + (size_of(items[-STEP_ROWS:]) if len(items) > STEP_ROWS else 0) <= PAGE_BYTES
+
+
+def _cut(items: list[T]) -> Iterator[list[T]]:
+    start = size = 0
+    for at, item_bytes in enumerate(map(size_of, items)):
+        if size and size + item_bytes > PAGE_BYTES:
+            yield items[start:at]
+            start, size = at, 0
+        size += item_bytes
+    yield items[start:]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import islice
+from itertools import chain, islice
 from typing import Any
 
 import pytest
@@ -10,9 +10,9 @@ import pytest
 import phantomdb
 from phantomdb.core.files.export import _batches
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.result.portions import portions
+from phantomdb.core.query.result.portions import STEP_ROWS, portions
 from phantomdb.core.query.result.stored import StoredRows
-from phantomdb.server.node.paging import paged
+from phantomdb.server.node.paging import PAGE_BYTES, paged
 
 WIDE = "x" * 100_000
 
@@ -47,3 +47,21 @@ def test_no_way_asks_for_many_wide_rows_at_once(way: str) -> None:
             first, others = paged(result.fetchmany, 10_000)
             count = len(first) + sum(map(len, others))
     assert count == 500 and max(asked) < 250
+
+
+@pytest.mark.parametrize("narrow_count", [0, 10, 1000, 9990, 20_000])
+def test_wide_rows_after_narrow_ones_come_in_short_pages(narrow_count: int) -> None:
+    rows = [(number, "" if number < narrow_count else WIDE * 10) for number in range(narrow_count + 200)]
+    rest, fetched = iter(rows), []
+
+    def take(count: int) -> list[Any]:
+        fetched.extend(more := list(islice(rest, count)))
+        return more
+
+    first, others = paged(take, 10_000)
+    sent: list[Any] = []
+    for page in chain([first], others):
+        assert sum(len(text) for _, text in page) <= PAGE_BYTES
+        assert sum(bool(text) for _, text in fetched[len(sent) :]) <= STEP_ROWS + 2
+        sent += page
+    assert sent == rows
