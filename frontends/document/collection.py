@@ -168,8 +168,8 @@ class Collection(CollectionHandle):
         session: Transaction | None = None,
         comment: object = None,
     ) -> InsertManyResult:
-        """Inserts documents. Raises BulkWriteError if some could not be inserted; bulk.py says what happens to the
-        others."""
+        """Inserts documents. Raises BulkWriteError if some could not be inserted. With `ordered` those before the first
+        failure stay, and without it all others do; inside a transaction none does."""
         added = [] if isinstance(documents, Mapping) else list(documents)
         if not added:
             raise TypeError("documents must be a non-empty list")
@@ -593,7 +593,7 @@ class Collection(CollectionHandle):
         comment: object = None,
         let: Mapping[str, object] | None = None,
     ) -> BulkWriteResult:
-        """Runs InsertOne, UpdateOne, ... of PyMongo in one call. Raises BulkWriteError as bulk.py says."""
+        """Runs InsertOne, UpdateOne, ... of PyMongo in one call. Fails as insert_many() does."""
         gathered = bulk.Requests(not bypass_document_validation, let)
         for request in requests:
             if not hasattr(request, "_add_to_bulk"):

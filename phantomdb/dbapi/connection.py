@@ -353,8 +353,8 @@ class Cursor(ResultCursor):
         """Does nothing, as PEP 249 allows."""
 
     def callproc(self, name: str, parameters: Sequence[object] = ()) -> NoReturn:
-        """Raises NotSupportedError: there are no stored procedures."""
-        raise NotSupportedError("there are no stored procedures")
+        """Raises NotSupportedError: run CALL by execute()."""
+        raise NotSupportedError("callproc() is not supported; use execute('CALL name(...)')")
 
     def nextset(self) -> None:
         """There is one result at most."""
