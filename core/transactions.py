@@ -84,6 +84,9 @@ class Transaction(KeyTransaction, TransactionMethods):
         if self._joined is not None:
             self._joined.follow(self)
 
+    def _has_definitions(self) -> bool:
+        return self._joined is not None and self._joined._has_definitions()
+
     def commit(self) -> int:
         """Applies all writes at once and returns the commit timestamp. Raises RetryableConflict after a conflict, and
         IntegrityViolation if a deferred constraint is violated; the transaction is then rolled back."""

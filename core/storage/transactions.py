@@ -39,7 +39,7 @@ T = TypeVar("T")
 X = TypeVar("X", bound="KeyTransaction")
 
 RUN_TIMEOUT_S = 30.0  # for so long run() starts again after conflicts
-HOLD_MAX_S = 1.0  # a function that runs longer does not lock its reads when retried
+HOLD_MAX_S = 1.0  # a function that runs longer does not lock its reads when retried, unless it has definitions
 STARVING_S = 1.0  # work whose repetitions have failed for so long is unlikely to succeed without locks
 FIRST_PAUSE_S = 0.0005  # of run(): doubles at each conflict, with full jitter
 LONGEST_PAUSE_S = 0.1
@@ -111,6 +111,10 @@ class KeyTransaction(Resource, KeyTransactionFields):
                 self.refresh()
             self._make_pessimistic()
             self.renews = True
+
+    def _has_definitions(self) -> bool:
+        """Whether it has changed the catalog; it still tells after its end."""
+        return self._changes_catalog
 
     def _guard_keys(self) -> None:
         """From now on each call of a program's `kv` is checked against the role and mode of its session."""
@@ -302,7 +306,8 @@ def finished(result: T) -> T:
 
 def run(begin: Callable[[int | None], X], function: Callable[[X], T], *, timeout_s: float) -> T:
     """Runs `function` in a transaction and commits, and repeats this while the error is retryable and time is left.
-    From the second attempt on, other transactions wait for this one, unless it takes long."""
+    From the second attempt on, other transactions wait for this one, unless it takes long. They wait for a migration,
+    however long it takes, which would otherwise never commit on a table in use."""
     last: X | None = None
     age: int | None = None  # the first attempt's: it keeps its rank, so that it gets its turn eventually
     started_s, holds = 0.0, False
@@ -318,7 +323,7 @@ def run(begin: Callable[[int | None], X], function: Callable[[X], T], *, timeout
 
     def undo(_conflict: RetryableConflict) -> X | None:
         nonlocal holds
-        holds = time.monotonic() - started_s < HOLD_MAX_S
+        holds = time.monotonic() - started_s < HOLD_MAX_S or (last is not None and last._has_definitions())
         return last
 
     return Tries(timeout_s).repeat(attempt, undo)

@@ -191,7 +191,8 @@ class RemoteDatabase(
         timeout_s: float = RUN_TIMEOUT_S,
     ) -> T:
         """Calls `function(txn)`, commits and returns its result; retries on a conflict. After a conflict, calls of this
-        function take turns across all programs, and other transactions wait for them unless they are slow."""
+        function take turns across all programs, and other transactions wait for them unless they are slow and
+        change no definition."""
         attempts = Attempts(self._pool.turns, function, timeout_s)
         settings = self._settings_now()
         while True:

@@ -41,6 +41,7 @@ class SessionCalls(FileCalls):
         self._inner: Session | None = None  # of the last transaction
         # The fast path leaves nothing in a session but sequence values, so the next transaction may have the same one.
         self._is_inner_used = False  # by the general path
+        self._has_defined = False  # the last transaction has changed the catalog; its next attempt holds, as in run()
         self._savepoints: list[Savepoint] = []  # of that one, by their marks from 1
         self.sql: Any = None
         self.transaction: Transaction | None = None
@@ -152,6 +153,7 @@ class SessionCalls(FileCalls):
         change what it has read until it ends. A reader, or a role of the catalog, gets neither: it must hold up no
         one. `snapshot` is that which the transaction has had at another node."""
         session = self.session
+        holds, self._has_defined = holds or (turn is not None and self._has_defined), False
         if not session.identity.may_write or isinstance(session.identity.role, str):
             turn, holds = None, False
         if self.transaction is not None:
@@ -192,6 +194,7 @@ class SessionCalls(FileCalls):
 
     def call_commit(self) -> Done:
         transaction, self.transaction = self._open(), None
+        self._has_defined = transaction._has_definitions()
         if self.receipts is not None and transaction.core.write_count:
             self.receipts.take(transaction, is_all=False)
         return Done(transaction.commit())
@@ -199,6 +202,7 @@ class SessionCalls(FileCalls):
     def call_rollback(self) -> Done:
         transaction, self.transaction = self.transaction, None
         if transaction is not None:
+            self._has_defined = transaction._has_definitions()
             transaction.rollback()
         return Done()
 

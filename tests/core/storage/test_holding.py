@@ -108,6 +108,26 @@ def test_run_past_its_hold_limit_does_not_block_writers(db: Any, monkeypatch: py
     assert len(tries) == 4 and rows(db) == [(1, 30), (2, 1)]
 
 
+@pytest.mark.parametrize("in_session", [False, True])
+def test_a_slow_run_with_a_definition_blocks_writers(
+    db: Any, monkeypatch: pytest.MonkeyPatch, in_session: bool
+) -> None:
+    set_hold_max(monkeypatch, 0.0)
+    tries = []
+    with ThreadPoolExecutor(1) as pool, db.session() as session:
+
+        def migrate(txn: Any) -> None:
+            tries.append(1)
+            assert len(tries) < 3
+            txn.sql("ALTER TABLE item ADD twice integer")
+            txn.sql("UPDATE item SET twice = 2 * id")
+            other = pool.submit(db.sql, "INSERT INTO item (id, n) VALUES (?, 0)", [10 + len(tries)])
+            assert bool(wait([other], None if len(tries) == 1 else 0.1).done) == (len(tries) == 1)
+
+        (session if in_session else db).run(migrate)
+    assert db.sql("SELECT id, twice FROM item ORDER BY 1").fetchall() == [(1, 2), (2, 4), (11, 22), (12, None)]
+
+
 def test_a_function_that_was_slow_once_holds_its_reads_when_it_is_fast_again(
     db: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
