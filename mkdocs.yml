@@ -76,6 +76,7 @@ nav:
       - guides/import-export.md
       - guides/app.md
       - guides/migrations.md
+      - guides/types.md
       - guides/python-in-sql.md
       - guides/sqlalchemy.md
       - guides/postgresql.md

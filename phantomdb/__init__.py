@@ -29,9 +29,12 @@ if TYPE_CHECKING:
     from phantomdb.core.options import Options
     from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.python_functions.context import Context, Row
+    from phantomdb.core.python_functions.unset import UNSET, Unset
     from phantomdb.core.query.result import Result
+    from phantomdb.core.query.result.table_rows import TableRow
     from phantomdb.core.transactions import Transaction
     from phantomdb.core.types.ranges.values import Multirange, Range
+    from phantomdb.core.values import Interval
     from phantomdb.core.version import __version__ as __version__
     from phantomdb.frontends.document.collection import Collection
     from phantomdb.frontends.graphql.limits import Limits
@@ -39,6 +42,7 @@ if TYPE_CHECKING:
     from phantomdb.server.users.identity import Identity
 
 __all__ = [
+    "UNSET",
     "AnyDatabase",
     "AnySession",
     "AnyTransaction",
@@ -49,6 +53,7 @@ __all__ = [
     "Context",
     "Database",
     "Identity",
+    "Interval",
     "Limits",
     "MongoClient",
     "Multirange",
@@ -58,7 +63,9 @@ __all__ = [
     "Result",
     "RetryableConflict",
     "Row",
+    "TableRow",
     "Transaction",
+    "Unset",
     "aio",
     "connect",
     "dbapi",
@@ -76,6 +83,7 @@ _MODULES = {
     "Context": "core.python_functions.context",
     "Database": "core.database",
     "Identity": "server.users.identity",
+    "Interval": "core.values",
     "Limits": "frontends.graphql.limits",
     "MongoClient": "client.mongo",
     "Multirange": "core.types.ranges.values",
@@ -85,7 +93,9 @@ _MODULES = {
     "Result": "core.query.result",
     "RetryableConflict": "core.errors",
     "Row": "core.python_functions.context",
+    "TableRow": "core.query.result.table_rows",
     "Transaction": "core.transactions",
+    **dict.fromkeys(("UNSET", "Unset"), "core.python_functions.unset"),
     "__version__": "core.version",
     **{name: name for name in ("aio", "client", "core", "dbapi", "errors", "frontends", "plugin", "server", "testing")},
 }

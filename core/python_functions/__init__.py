@@ -9,5 +9,6 @@ registered.py      the functions of one database; they live in memory, and the c
 registration.py    changes them while sessions run
 declarations.py    how a plan names a function, and so how views, defaults and indexes store a call
 context.py         what a field of GraphQL, or another function of an App, gets to run statements
+unset.py           the value of an input that a request has left out
 calls.py           what the executors call; results.py checks what comes back, and batches.py speaks Arrow
 """

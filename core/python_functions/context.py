@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar
 import msgspec
 
 from phantomdb.core.errors import InvalidArgument, TransactionClosed
-from phantomdb.core.errors.statements import ReadOnlyTransaction
+from phantomdb.core.errors.statements import NoDataFound, ReadOnlyTransaction, TooManyRows
 from phantomdb.core.methods import QueryMethods
 from phantomdb.core.python_functions.results import is_lazy, require_finished
 from phantomdb.core.query.result.objects import require_distinct
@@ -63,6 +63,23 @@ class Context(QueryMethods):
             require_distinct(result.names)
         first = result.fetchone()
         return None if first is None else dict(zip(result.names, first, strict=True))
+
+    def all(self, cls: type[T], text: str, parameters: Parameters = ()) -> list[T]:
+        """The rows of a statement as instances of a class, by Result.into()."""
+        return self.sql(text, parameters).into(cls)
+
+    def one_or_none(self, cls: type[T], text: str, parameters: Parameters = ()) -> T | None:
+        """The only row of a statement, as all() gives it; None if there is none. Raises TooManyRows."""
+        result = self.sql(text, parameters)
+        if len(result) > 1:
+            raise TooManyRows(f"the statement has returned {len(result)} rows where one is expected")
+        return next(iter(result.into(cls)), None)
+
+    def one(self, cls: type[T], text: str, parameters: Parameters = ()) -> T:
+        """The only row of a statement, as all() gives it. Raises NoDataFound and TooManyRows."""
+        if (found := self.one_or_none(cls, text, parameters)) is None:
+            raise NoDataFound(f"there is no such {cls.__name__}")
+        return found
 
     @contextmanager
     def savepoint(self) -> Iterator[None]:

@@ -3,6 +3,7 @@ docs/guides/app.md is the manual.
 
 app.py        the decorators, and how an App is installed in a database and started
 asgi.py       its GraphQL endpoint in another web application; remote.py, if the database is in another process
+contexts.py   a Context for tests; row_classes.py, the text that `phantomdb types` writes
 delivery.py   the handlers of on_change()
 migrations.py applies the files that migration_files.py reads
 """

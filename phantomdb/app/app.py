@@ -43,9 +43,13 @@ from phantomdb.server.options import ServerOptions
 from phantomdb.server.users.identity import LoginHook
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from contextlib import AbstractContextManager
+
     from starlette.types import ASGIApp
 
     from phantomdb.client.awaited.database import AsyncDatabase
+    from phantomdb.core.python_functions.context import Context
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.roles import AnyRole
     from phantomdb.interface import AnyDatabase
@@ -290,6 +294,24 @@ class App:
                 return
             if time.monotonic() > deadline:
                 raise TimeoutError("a handler or another writer keeps changing the database")
+
+    def context(
+        self, database: Database, *, role: AnyRole = "admin", claims: Mapping[str, object] | None = None
+    ) -> AbstractContextManager[Context]:
+        """For tests and scripts: a block with the Context that a mutation of `role` would get, to call functions
+        directly. It commits at its end, or rolls back after an exception; a conflict raises RetryableConflict. The
+        database gets the App if it lacks it. Raises TypeError for one whose statements run in another process."""
+        from phantomdb.app.contexts import context_in
+
+        given: object = database  # programs need not be typed
+        if not isinstance(given, Database):
+            raise TypeError(
+                "a Context runs where the statements run: give context() a database from open(), copy() or "
+                f"connect(folder, attach=True), not a {type(given).__name__}"
+            )
+        if database.queries.app is not self:
+            self.start(database)
+        return context_in(database, role, claims)
 
     def asgi(self, database: AnyDatabase | AsyncDatabase, options: ServerOptions | None = None) -> ASGIApp:
         """The GraphQL endpoint, with subscriptions and the login hook, to mount in FastAPI, Django or the like. An open

@@ -14,6 +14,7 @@ from phantomdb.cli.declared import AllHelp, BriefCommand, with_options
 from phantomdb.cli.graphql import commands as graphql_commands
 from phantomdb.cli.migrate import migrate
 from phantomdb.cli.new import new
+from phantomdb.cli.row_types import types
 from phantomdb.core.options import Options
 from phantomdb.server.options import ServerOptions
 
@@ -617,6 +618,7 @@ def access(
 
 app.command()(new)
 app.command()(migrate)
+app.command()(types)
 keys = typer.Typer(help="Who may use a database over the network.", no_args_is_help=True)
 app.add_typer(keys, name="keys")
 app.add_typer(nodes, name="cluster")

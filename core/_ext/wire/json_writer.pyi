@@ -39,6 +39,11 @@ class ConvertedShape(JsonShape):
 
     def __init__(self, function: Callable[[Any], object], shape: JsonShape, is_nullable: bool) -> None: ...
 
+class ChoiceShape(JsonShape):
+    """A tagged union: (index, value) is written as the shape of that index writes the value."""
+
+    def __init__(self, shapes: Iterable[JsonShape]) -> None: ...
+
 class ObjectShape(JsonShape):
     """A row as an object. `members`: (name; the value's position in the row, or -1 for the row itself; a position whose
     None makes the member null, or -1; its shape; whether it may be null)."""

@@ -215,6 +215,21 @@ cdef class ConvertedShape(JsonShape):
         return 1
 
 
+cdef class ChoiceShape(JsonShape):
+    """A tagged union: (index, value) is written as the shape of that index writes the value."""
+
+    cdef tuple shapes
+
+    def __init__(self, shapes):
+        self.shapes = tuple([<JsonShape?> shape for shape in shapes])
+
+    cdef int put(self, object value, _Output output) except -1:
+        index, chosen = <tuple?> value
+        if not 0 <= index < len(self.shapes):
+            raise ValueError(f"a choice of {len(self.shapes)} shapes has no index {index}")
+        return (<JsonShape> self.shapes[index]).put(chosen, output)
+
+
 cdef int put_or_null(JsonShape shape, object value, bint is_nullable, object step, _Output output) except -1:
     """Writes a member or an element. `step` is added to the paths of errors inside it."""
     cdef Py_ssize_t before = PyList_GET_SIZE(output.errors), i

@@ -5,12 +5,14 @@ from __future__ import annotations
 import inspect
 from collections import Counter
 from collections.abc import Callable, Sequence
+from functools import lru_cache
 from typing import TypeVar, cast
 
 import msgspec
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import DatatypeMismatch, DuplicateColumn, UndefinedColumn
+from phantomdb.core.query.result.table_rows import TableRow
 from phantomdb.core.values import JSON_NULL, Interval, Kind, Type
 
 T = TypeVar("T")
@@ -28,6 +30,9 @@ def objects_of(cls: type[T], names: Sequence[str], types: Sequence[Type], rows: 
     untyped: object = cls  # programs need not be typed
     if not isinstance(untyped, type):
         raise InvalidArgument(f"into() takes a class, not {cls!r}")
+    if issubclass(cls, TableRow):
+        positions = _positions(cast("type", cls), tuple(names))
+        return [cls(**{name: row[position] for name, position in positions}) for row in rows]
     require_distinct(names)
     if issubclass(cls, msgspec.Struct):
         return cast("list[T]", _structs(cls, names, _plain(types, rows)))
@@ -40,6 +45,19 @@ def objects_of(cls: type[T], names: Sequence[str], types: Sequence[Type], rows: 
     if _takes_in_order(cls, names):
         return [cls(*row) for row in rows]
     return [cls(**dict(zip(names, row, strict=True))) for row in rows]
+
+
+@lru_cache(maxsize=1024)
+def _positions(cls: type[TableRow], names: tuple[str, ...]) -> list[tuple[str, int]]:
+    """Each attribute of the class, with the position of its column. Raises DuplicateColumn and UndefinedColumn."""
+    require_distinct(names)
+    columns = {name: cls.__columns__.get(name, name) for name in inspect.signature(cls).parameters}
+    if missing := ", ".join(f'"{column}"' for column in columns.values() if column not in names):
+        raise UndefinedColumn(
+            f"the result lacks {missing} for {cls.__name__}; select all columns, or run `phantomdb types` if the table "
+            "has changed"
+        )
+    return [(name, names.index(column)) for name, column in columns.items()]
 
 
 def _takes_in_order(cls: type, names: Sequence[str]) -> bool:

@@ -47,7 +47,7 @@ from phantomdb.frontends.graphql.planning.compiler import (
 )
 from phantomdb.frontends.graphql.python import types
 from phantomdb.frontends.graphql.python.inputs import Argument, Column, keywords_of
-from phantomdb.frontends.graphql.python.rows import TableRow, entity_named
+from phantomdb.frontends.graphql.python.rows import RowOf, entity_named
 from phantomdb.frontends.graphql.schema.additions import warn_once
 from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.names import field_name
@@ -105,7 +105,7 @@ class Resolver(Struct, frozen=True):
 
     @property
     def returned_tables(self) -> list[str]:
-        return [part.table for part in types.parts_of([self.result.type]) if isinstance(part, TableRow)]
+        return [part.table for part in types.parts_of([self.result.type]) if isinstance(part, RowOf)]
 
     def field(self, schema: SchemaBase, schema_field: SchemaField) -> GraphQLField:
         def declared(member: types.Member, default: object) -> GraphQLArgument:

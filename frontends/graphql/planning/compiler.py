@@ -35,6 +35,7 @@ from graphql import (
     GraphQLInputObjectType,
     GraphQLObjectType,
     GraphQLSkipDirective,
+    GraphQLUnionType,
     InlineFragmentNode,
     ListValueNode,
     ObjectValueNode,
@@ -392,9 +393,11 @@ def is_omitted(node: ValueNode, variables: VariableValues) -> TypeGuard[Variable
     return isinstance(node, VariableNode) and node.name.value not in variables.coerced
 
 
-def _is_a(type_: GraphQLObjectType, name: str) -> bool:
-    """Whether the type has this name or implements the interface with this name."""
-    return type_.name == name or any(interface.name == name for interface in type_.interfaces)
+def _is_a(schema: SchemaBase, type_: GraphQLObjectType, name: str) -> bool:
+    """Whether the type has this name, implements the interface with this name, or is a member of this union."""
+    if type_.name == name or any(interface.name == name for interface in type_.interfaces):
+        return True
+    return isinstance(union := schema.graphql.get_type(name), GraphQLUnionType) and type_ in union.types
 
 
 # -------------------------------------------------------------------- an operation
@@ -437,12 +440,12 @@ class Compiler:
             if isinstance(node, FieldNode):
                 fields.setdefault(node.alias.value if node.alias else node.name.value, []).append(node)
             elif isinstance(node, InlineFragmentNode):
-                if node.type_condition is None or _is_a(type_, node.type_condition.name.value):
+                if node.type_condition is None or _is_a(self.schema, type_, node.type_condition.name.value):
                     waiting += node.selection_set.selections[::-1]
             elif isinstance(node, FragmentSpreadNode) and node.name.value not in seen:
                 seen.add(node.name.value)
                 fragment = self.fragments[node.name.value]
-                if _is_a(type_, fragment.type_condition.name.value):
+                if _is_a(self.schema, type_, fragment.type_condition.name.value):
                     waiting += fragment.selection_set.selections[::-1]
         for key, nodes in fields.items():
             if nodes[0].name.value == "__typename" != key:  # without an alias it is free: clients add it everywhere

@@ -11,7 +11,8 @@ import types
 import typing
 from collections.abc import Iterable, Mapping, Sequence
 from enum import Enum, Flag
-from functools import cache
+from functools import cache, reduce
+from operator import or_
 from typing import Annotated, Any, Literal, get_args, get_origin
 from uuid import UUID
 
@@ -23,6 +24,7 @@ from phantomdb.core import values as v
 from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.python_functions.annotations import type_named
 from phantomdb.core.python_functions.special_types import plain_annotation
+from phantomdb.core.python_functions.unset import UNSET, Unset
 from phantomdb.core.python_functions.validation import (
     Validator,
     field_of,
@@ -30,8 +32,9 @@ from phantomdb.core.python_functions.validation import (
     hints_of,
     is_model,
 )
+from phantomdb.core.query.result.table_rows import TableRow
 from phantomdb.core.values import Type
-from phantomdb.frontends.graphql.python.rows import TableRow
+from phantomdb.frontends.graphql.python.rows import RowOf, qualified
 from phantomdb.frontends.graphql.python.types import (
     Checked,
     Enumerated,
@@ -39,11 +42,13 @@ from phantomdb.frontends.graphql.python.types import (
     Member,
     Nothing,
     Nullable,
+    Omittable,
     PythonType,
     Record,
     Scalar,
     parts_of,
 )
+from phantomdb.frontends.graphql.python.unions import OneOf
 from phantomdb.frontends.graphql.schema.names import field_name, type_name
 
 _ANY = Any, object, JsonValue
@@ -58,6 +63,7 @@ _SCALARS: list[tuple[object, Type]] = [
 _LISTS = list, set, frozenset, collections.abc.Sequence
 _ENUM_VALUE = re.compile(r"(?!__|(?:true|false|null)\Z)[A-Za-z_][A-Za-z0-9_]*")
 _INPUT = "Input"
+_USE_OF_UNSET = "Unset is for an argument or a field of an input, in the form `name: str | None | Unset = UNSET`"
 
 
 def _local(time: datetime.time) -> datetime.time:
@@ -102,6 +108,12 @@ class Annotations:
         return Checked(type_, Validator(field_of(hint), where), where)
 
     def member(self, name: str, field: FieldInfo, where: str, *, is_input: bool) -> Member:
+        if is_input and field.default is UNSET and Unset in (arguments := get_args(field.annotation)):
+            hint: Any = reduce(or_, [part for part in arguments if part is not Unset])
+            hint = Annotated[hint, *field.metadata] if field.metadata else hint
+            return Member(name, Omittable(self.type_of(hint, where, is_input=True)), True, field.description)
+        if field.default is UNSET:
+            raise InvalidDefinition(f"{where}: {_USE_OF_UNSET}")
         type_ = self.type_of(field.rebuild_annotation(), where, is_input=is_input)
         return Member(name, type_, not field.is_required(), field.description)
 
@@ -111,17 +123,23 @@ class Annotations:
         others = [part for part in arguments if part is not types.NoneType]
         if origin is Annotated:
             return self._annotated(arguments[0], arguments[1:], where, is_input)
+        if hint is Unset or Unset in others:
+            raise InvalidDefinition(f"{where}: {_USE_OF_UNSET}")
         if origin in (typing.Union, types.UnionType) and len(others) == 1:
             return Nullable(self.type_of(others[0], where, is_input=is_input))
+        if origin in (typing.Union, types.UnionType):
+            union = self._union(hint, others, where, is_input)
+            return Nullable(union) if types.NoneType in arguments else union
         if (origin in _LISTS and arguments) or (origin is tuple and arguments[1:] == (...,)):
-            element = self.type_of(arguments[0], where, is_input=is_input)
-            return ListOf(element, origin, skips_missing=isinstance(element, TableRow))
+            return ListOf(self.type_of(arguments[0], where, is_input=is_input), origin)
         if origin is Literal:
             return self._literal(hint, arguments, where, is_input)
         if isinstance(hint, typing.NewType):
             return self.type_of(hint.__supertype__, where, is_input=is_input)
         if isinstance(hint, type) and issubclass(hint, Enum):
             return _enumerated(hint, where)
+        if isinstance(hint, type) and issubclass(hint, TableRow) and hasattr(hint, "__table__"):
+            return _row(hint.__table__, hint, where, is_input)
         if isinstance(hint, type) and issubclass(hint, RootModel):
             raise InvalidDefinition(f"{where}: a RootModel has no fields for GraphQL; write its type with Annotated")
         if isinstance(hint, type) and (issubclass(hint, BaseModel) or dataclasses.is_dataclass(hint)):
@@ -142,9 +160,7 @@ class Annotations:
         """Annotated[Row, "issue"] names a table, and Annotated[int, "bigint"] a type of SQL."""
         texts = [note for note in notes if isinstance(note, str)]
         if get_origin(hint) is Mapping and texts:
-            if is_input:
-                raise InvalidDefinition(f"{where}: a row can only be returned; take its key, or a dataclass")
-            return TableRow(texts[0])
+            return _row(texts[0], None, where, is_input)
         type_, named = self.type_of(hint, where, is_input=is_input), next(filter(None, map(type_named, texts)), None)
         if named is None:
             return type_
@@ -161,6 +177,22 @@ class Annotations:
         else:
             type_ = self.type_of(classes.pop(), where, is_input=is_input)
         return Nullable(type_) if None in allowed else type_
+
+    def _union(self, hint: object, parts: Sequence[object], where: str, is_input: bool) -> OneOf:
+        """It is called after the place of the annotation, so that a further member leaves its name as it is."""
+        if is_input:
+            raise InvalidDefinition(f"{where}: GraphQL has no unions in inputs; take a model with a field for each")
+        members: dict[type, PythonType] = {}
+        for part in parts:
+            if not isinstance(member := self.type_of(part, where, is_input=False), Record | RowOf):
+                raise InvalidDefinition(f"{where}: a union of GraphQL holds rows, models and dataclasses, not {part!r}")
+            members[member.class_ or Mapping] = member
+        tables = [qualified(one.table) for one in members.values() if isinstance(one, RowOf)]
+        if len(members) < len(parts) or len(set(tables)) < len(tables):
+            raise InvalidDefinition(
+                f"{where}: each member of a union needs a class and a table of its own; see `phantomdb types`"
+            )
+        return OneOf(hint, type_name(re.sub(": return$", " result", where)), members)
 
     def _record(self, class_: type, is_input: bool) -> Record:
         if (known := self._records.get((class_, is_input))) is not None:
@@ -183,6 +215,12 @@ class Annotations:
         if not new.members:
             raise InvalidDefinition(f"{class_.__name__} needs a field: GraphQL has no empty types")
         return new
+
+
+def _row(table: str, class_: type[TableRow] | None, where: str, is_input: bool) -> RowOf:
+    if is_input:
+        raise InvalidDefinition(f"{where}: a row can only be returned; take its key, or a dataclass")
+    return RowOf(table, class_)
 
 
 def _config_of(class_: type) -> Mapping[str, object]:

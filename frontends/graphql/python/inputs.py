@@ -11,11 +11,13 @@ from msgspec import Struct
 from phantomdb.core.python_functions.results import Problem, Unfit, unshared
 from phantomdb.core.values import JSON_NULL
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT
-from phantomdb.frontends.graphql.python.types import ListOf, Member, PythonType, Record, without_null
+from phantomdb.frontends.graphql.python.types import ListOf, Member, Omittable, PythonType, Record, without_null
 from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE
 
 if TYPE_CHECKING:
     from phantomdb.core.python_functions.validation import Validator
+
+_NOT_UNSET = "is-instance[Unset]"  # in the path of the problem that a value which was sent is not UNSET either
 
 
 class Argument(Struct, frozen=True):
@@ -46,7 +48,8 @@ def keywords_of(arguments: Mapping[str, Argument], given: Mapping[str, object]) 
         try:
             keywords[member.name] = validator.valid(member.type.read(value))
         except Unfit as unfit:
-            problems += [one._replace(path=(name, *_in_graphql(member.type, one.path))) for one in unfit.problems]
+            real = (one for one in unfit.problems if _NOT_UNSET not in one.path)
+            problems += [one._replace(path=(name, *_in_graphql(member.type, one.path))) for one in real]
     if problems:
         raise GraphQLError(
             str(Unfit(problems)),
@@ -63,6 +66,9 @@ def _in_graphql(type_: PythonType | None, path: tuple[str | int, ...]) -> Iterat
     """A path of pydantic's, with the names that the client has written."""
     for step in path:
         inner, type_ = type_ and without_null(type_), None
+        if isinstance(inner, Omittable):  # the step names a member of its union
+            type_ = inner.type
+            continue
         if isinstance(inner, ListOf):
             type_ = inner.element
         elif isinstance(inner, Record):

@@ -1,4 +1,4 @@
-"""A row that a field in Python returns: `Annotated[Row, "issue"]`.
+"""A row that a field in Python returns: an instance of a class of `phantomdb types`, or `Annotated[Row, "issue"]`.
 
 Only its primary key counts. The selected fields are read by that key as soon as the function has returned, with the
 caller's rights. So the row has its relations, and shows no more than a query would.
@@ -12,6 +12,7 @@ from graphql import FieldNode, GraphQLNullableType
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
+from phantomdb.core.query.result.table_rows import TableRow
 from phantomdb.core.values import Type
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.parameters import own_value
@@ -25,18 +26,27 @@ from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
 
 
+def qualified(name: str) -> str:
+    return name if "." in name else f"{DEFAULT_SCHEMA}.{name}"
+
+
 def entity_named(catalog: Catalog, entities: Mapping[int, Entity], name: str) -> Entity | None:
     """The entity of "table" or "schema.table"."""
-    schema, _, plain = (name if "." in name else f"{DEFAULT_SCHEMA}.{name}").rpartition(".")
+    full = qualified(name)
     for number, entity in entities.items():
-        if entity.relation.name == plain and catalog.schema_by_id(catalog.relation(number).schema).name == schema:
+        schema = full.removesuffix(f".{entity.relation.name}")
+        if schema != full and catalog.schema_by_id(catalog.relation(number).schema).name == schema:
             return entity
     return None
 
 
-class TableRow(PythonType):
-    def __init__(self, table: str) -> None:
-        self.table = table
+class RowOf(PythonType):
+    """`class_`: that of its values; None: they are mappings."""
+
+    may_be_hidden = True
+
+    def __init__(self, table: str, class_: type[TableRow] | None = None) -> None:
+        self.table, self.class_, self.needs_instance = table, class_, class_ is not None
 
     def _entity(self, schema: SchemaBase) -> Entity:
         entity = entity_named(schema.catalog, schema.entities, self.table)
@@ -55,10 +65,14 @@ class TableRow(PythonType):
         slots = {item.name: Slot(index) for index, item in enumerate(key.attributes, compiler.parameter_count)}
         query = rows.query(rows.node(key_test(rows.source, key, slots), (), None, None))
         types = {entity.table.column_by_id(item.column).name: scalar_of(item.type).type for item in key.attributes}
+        renamed = {} if self.class_ is None else {column: name for name, column in self.class_.__columns__.items()}
+        attributes = {column: renamed.get(column, column) for column in types}
 
         def prepare(value: object, run: Run | None) -> object:
             if value is None:
                 return None
+            if isinstance(value, TableRow):
+                value = {column: getattr(value, name) for column, name in attributes.items() if hasattr(value, name)}
             if not isinstance(value, Mapping) or not types.keys() <= value.keys():
                 raise mismatch(value, f"a row of {self.table} with its {', '.join(types)}")
             assert run is not None

@@ -59,6 +59,8 @@ class Output(NamedTuple):
 
 class PythonType(ABC):
     is_nullable = False
+    may_be_hidden = False  # a value may be a row, which the role may be unable to read
+    needs_instance = False  # the dict that pydantic would dump tells too little
 
     @abstractmethod
     def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType: ...
@@ -103,6 +105,10 @@ def unfit_result(where: str, unfit: Unfit) -> GraphQLError:
     return GraphQLError(f"{where} does not fit its annotation: {unfit}", extensions={"code": OTHER_TYPE})
 
 
+def needs_instances(type_: PythonType) -> bool:
+    return any(part.needs_instance for part in parts_of([type_]))
+
+
 def without_null(type_: PythonType) -> PythonType:
     while isinstance(type_, Nullable):
         [type_] = type_.inner()
@@ -126,6 +132,25 @@ class Nullable(PythonType):
 
     def inner(self) -> Iterable[PythonType]:
         return (self._type,)
+
+
+class Omittable(PythonType):
+    """An input with `| Unset`. It differs from its `type` only by its default, and by pydantic's union around it."""
+
+    def __init__(self, type_: PythonType) -> None:
+        self.type, self.is_nullable = type_, type_.is_nullable
+
+    def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType:
+        return self.type.nullable_type(schema)
+
+    def read(self, value: object) -> object:
+        return self.type.read(value)
+
+    def output(self, compiler: Compiler, nodes: Sequence[FieldNode]) -> Output:
+        return self.type.output(compiler, nodes)
+
+    def inner(self) -> Iterable[PythonType]:
+        return (self.type,)
 
 
 class Scalar(PythonType):
@@ -172,8 +197,8 @@ class ListOf(PythonType):
     """`skips_missing`: its elements are rows, and those that the role cannot read are left out. `class_`: the
     annotated one, which strict validation insists on."""
 
-    def __init__(self, element: PythonType, class_: object, *, skips_missing: bool) -> None:
-        self.element, self.skips_missing, self._class = element, skips_missing, class_
+    def __init__(self, element: PythonType, class_: object) -> None:
+        self.element, self.skips_missing, self._class = element, element.may_be_hidden, class_
         self.is_strict = False
 
     def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType:
@@ -236,7 +261,8 @@ class Checked(NamedTuple):
         if validator is None:
             return lambda value: value
         has_missing = isinstance(plain, ListOf) and plain.skips_missing
-        is_dumped = validator.says_more and not any(isinstance(part, Record) for part in parts_of([plain]))
+        has_objects = any(isinstance(part, Record) or part.needs_instance for part in parts_of([plain]))
+        is_dumped = validator.says_more and not has_objects
 
         def valid(value: object) -> object:
             if has_missing and isinstance(value, list | tuple):
@@ -421,14 +447,20 @@ class Record(Named):
     def _reader(self, selected: set[str]) -> Callable[[object], dict[str, object]]:
         """From an instance to its valid fields, of which at least the selected ones."""
         if not self.attributes:
-            dump = self.class_.__pydantic_serializer__.to_python
-            members = parts_of(member.type for member in self.members.values() if member.name in selected)
-            dumped = partial(dump, include=selected, by_alias=False, warnings=False)
-            if any(isinstance(part, Scalar) and part.type.is_json for part in members):
-                return lambda value: cast("dict[str, object]", _with_spans(dumped(value), value))
-            return dumped
+            kept = {one.name for one in self.members.values() if one.name in selected and needs_instances(one.type)}
+            dumped = self._dumper(selected - kept)
+            return (lambda value: dumped(value) | {name: getattr(value, name) for name in kept}) if kept else dumped
         checks = [(name, checked.valid()) for name, checked in self.attributes.items()]
         return lambda value: {name: valid(getattr(value, name)) for name, valid in checks}
+
+    def _dumper(self, selected: set[str]) -> Callable[[object], dict[str, object]]:
+        """From a model to these fields, after its serializers."""
+        dump = self.class_.__pydantic_serializer__.to_python
+        members = parts_of(member.type for member in self.members.values() if member.name in selected)
+        dumped = partial(dump, include=selected, by_alias=False, warnings=False)
+        if any(isinstance(part, Scalar) and part.type.is_json for part in members):
+            return lambda value: cast("dict[str, object]", _with_spans(dumped(value), value))
+        return dumped
 
     def inner(self) -> Iterable[PythonType]:
         return [member.type for member in self.members.values()]

@@ -22,6 +22,7 @@ from graphql import (
     GraphQLNamedType,
     GraphQLObjectType,
     GraphQLSchema,
+    GraphQLUnionType,
 )
 from graphql.type.schema import InterfaceImplementations, TypeSet
 
@@ -198,4 +199,6 @@ class LazySchema(GraphQLSchema):
         return self.whole.get_implementations(interface_type)
 
     def is_sub_type(self, abstract_type: GraphQLAbstractType, maybe_sub_type: Any) -> bool:
-        return abstract_type in maybe_sub_type.interfaces  # there are no unions
+        if isinstance(abstract_type, GraphQLUnionType):
+            return maybe_sub_type in abstract_type.types
+        return abstract_type in maybe_sub_type.interfaces
