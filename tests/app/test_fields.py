@@ -350,7 +350,7 @@ def namesakes(first: Move, second: MoveInput) -> int: ...
         (no_result, "return needs an annotation"),
         (starred, r"may not take \*numbers"),
         (positional, "by its name"),
-        (either, "value needs an annotation"),
+        (either, "value: GraphQL has no unions in inputs"),
         (literal, "one class"),
         (pair, "not tuple"),
         (bare_row, "names its table"),

@@ -1,3 +1,5 @@
+"""The functions of bookings.py, called directly with the context of a member."""
+
 from collections.abc import Iterator
 
 import pytest

@@ -109,7 +109,7 @@ class Annotations:
 
     def member(self, name: str, field: FieldInfo, where: str, *, is_input: bool) -> Member:
         if is_input and field.default is UNSET and Unset in (arguments := get_args(field.annotation)):
-            hint: Any = reduce(or_, [part for part in arguments if part is not Unset])
+            hint: object = reduce(or_, [part for part in arguments if part is not Unset])
             hint = Annotated[hint, *field.metadata] if field.metadata else hint
             return Member(name, Omittable(self.type_of(hint, where, is_input=True)), True, field.description)
         if field.default is UNSET:
