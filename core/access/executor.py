@@ -88,6 +88,8 @@ class GuardedExecutor(Executor):
         guarded = self.prepared.guarded(statement, rows.catalog)
         if guarded is not None and guarded.of_policies:
             rows.unguarded.use_tables(guarded.of_policies)
+        if guarded is not None and (reads := self.session.call_stack.reads) is not None:
+            reads.note_clock(guarded.lifted, rows.catalog)
         return guarded
 
     def _ready(

@@ -16,6 +16,7 @@ from phantomdb.core.methods import QueryMethods
 from phantomdb.core.python_functions.results import is_lazy, require_finished
 from phantomdb.core.query.result.objects import require_distinct
 from phantomdb.core.query.sessions.implicit import run_implicit
+from phantomdb.core.query.sessions.program_transactions import ContextKeyValue
 from phantomdb.core.roles import CLAIMS
 from phantomdb.core.support.savepoints import SavepointGuard
 
@@ -46,6 +47,11 @@ class Context(QueryMethods):
     def claims(self) -> Row:
         """The claims of the caller's token, identity or session; empty if there are none."""
         return msgspec.json.decode(self.session.settings.values.get(CLAIMS) or "{}", type=dict)
+
+    @property
+    def kv(self) -> ContextKeyValue:
+        """Keys and values in this transaction. A role of CREATE ROLE has them in as_admin()."""
+        return ContextKeyValue(self._open)
 
     def frontend(self, name: str) -> Any:
         """The frontend `name` in this transaction."""

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.known_fields import FieldsCache
     from phantomdb.core.query.planning.statistics import StatisticsCache
     from phantomdb.core.query.sessions.routines import CallingSession, DetachedRoutines
+    from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.query.vector.executor import VectorExecutor
     from phantomdb.core.query.workspace import Workspace
     from phantomdb.core.storage.store import LocalStore
@@ -149,6 +150,12 @@ class QueryEngine:
         return ChangeHub(self.tables)
 
     @_Part
+    def live_keys(self) -> ChangeHub:
+        from phantomdb.core.query.live.keys import KeyHub
+
+        return KeyHub(self.tables)
+
+    @_Part
     def upkeep(self) -> Upkeep:
         """The background work on tables. It starts with this process's first definition, or at once if the database has
         work pending."""
@@ -190,7 +197,7 @@ class QueryEngine:
                 return True
         return False
 
-    def detached_routines(self, caller: object = None, table: Table | None = None) -> DetachedRoutines:
+    def detached_routines(self, caller: SessionState | None = None, table: Table | None = None) -> DetachedRoutines:
         """Runs users' functions for work that has no session, with the role and settings of the session `caller`."""
         from phantomdb.core.query.sessions.routines import DetachedRoutines
 
@@ -329,8 +336,8 @@ class QueryEngine:
         """Releases all resources, and interrupts running statements."""
         for close in self.before_close:
             close()
-        if self.existing("live") is not None:
-            self.live.close()
+        for hub in filter(None, map(self.existing, ("live", "live_keys"))):
+            hub.close()
         if self.existing("upkeep") is not None:
             self.upkeep.stop()
         if self.existing("copies") is not None:

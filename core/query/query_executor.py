@@ -177,6 +177,8 @@ class QueryExecutor:
         for this node, its parameters, and its rows; or None in their place, if the vector executor has to run it."""
         if prepared.has_changes:
             self.session.identity.require_writing("change rows")
+        if (reads := self.session.call_stack.reads) is not None:
+            reads.note_query(self, prepared.source, rows, parameters)
         if prepared.may_have_fragments:
             prepared = prepared.for_run(rows.transaction.core, parameters)
             variant = prepared.variant(parameters, rows.transaction.core)
@@ -389,7 +391,7 @@ class QueryExecutor:
         session, transaction = self.session, rows.transaction
         if session.engine.store.engine.has_rules or session.settings.only_executor or self.profiles is not None:
             return False
-        if session.call_stack.earlier_view is not None or transaction.is_holding:
+        if session.call_stack.earlier_view or session.call_stack.reads or transaction.is_holding:
             return False
         return self.prepared.of(query, rows.catalog).pausing_plan(transaction.core) is not None
 

@@ -24,12 +24,25 @@ from phantomdb.core._ext.wire.json_writer import ObjectShape, ValueShape
 from phantomdb.core.activity.history import TEXT_MAX
 from phantomdb.core.activity.texts import normalized
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
-from phantomdb.core.errors.statements import MemoryBudgetExceeded
+from phantomdb.core.errors import (
+    DatabaseClosed,
+    GroupUnavailable,
+    InvalidArgument,
+    NotLeader,
+    PhantomError,
+    RetryableConflict,
+)
+from phantomdb.core.errors.statements import (
+    GraphqlFailed,
+    LockNotAvailable,
+    MemoryBudgetExceeded,
+    StatementCancelled,
+    StatementTimeout,
+)
 from phantomdb.core.frontends.responses import error_of
 from phantomdb.core.python_functions.context import run_until_committed
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
-from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
+from phantomdb.core.query.live.queries import BoundQuery, LiveQuery, LiveResult
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.frontends.graphql.brief import (
@@ -68,6 +81,10 @@ T = TypeVar("T")
 SHOWN_BYTES = 500  # of a response in its repr
 ROUTED_VALUES_MAX = 200  # in a mutation's variables; with more, one trip more hardly counts
 _DEFAULT_LIMITS = Limits()
+_INTERRUPTIONS = [  # a run that has met one has not read all that its result depends on
+    error.code
+    for error in (StatementTimeout, StatementCancelled, LockNotAvailable, NotLeader, GroupUnavailable, DatabaseClosed)
+]
 
 
 class GraphqlResult(msgspec.Struct, eq=False):
@@ -330,6 +347,7 @@ class GraphqlSession:
         operation_name: str | None,
         extensions: Mapping[str, object] | None,
         may_change: bool,
+        is_rerun: bool = False,
     ) -> GraphqlResult | GraphqlSubscription:
         given: object = variables  # a client of the protocol may send anything
         if given and type(given) is not dict and not isinstance(given, Mapping):
@@ -351,7 +369,7 @@ class GraphqlSession:
                 operation = select_operation(operations, operation_name)
                 if operation.introspects and not is_new:  # it may read no row, and so never notice
                     raise StalePlan
-                if operation.is_subscription:
+                if operation.is_subscription and not is_rerun:
                     return self._subscribe(document, operation_name, own_inputs(variables))
                 if operation.is_mutation and not may_change:
                     return _refused("A mutation cannot be sent this way.", MUTATION_REFUSED)
@@ -376,6 +394,7 @@ class GraphqlSession:
     def _subscribe(self, text: str, operation_name: str | None, variables: Mapping[str, object]) -> GraphqlSubscription:
         own = GraphqlSession(self.session.another())
         own.limits, own.session.settings.statement_timeout_s = self.limits, self.limits.timeout_s
+        own._stored = self._stored
 
         def request() -> tuple[Request, int]:
             """Returns the request, and the version of the catalog that it is compiled for."""
@@ -392,17 +411,40 @@ class GraphqlSession:
             )
 
         def refuse(error: PhantomError) -> GraphqlResult:
-            return _response(None, error.errors if isinstance(error, RequestError) else [field_error(error, (), ())])
+            is_formatted = isinstance(error, RequestError | GraphqlFailed)
+            return _response(None, error.errors if is_formatted else [field_error(error, (), ())])
 
         first, _ = request()
         field = first.compiled.fields[0]
-        if field.query is not None:  # subscribers of one query share its responses
-            subscription = GraphqlSubscription(LiveQuery(own.session, bind, has_steps=field.has_steps), None, refuse)
+        if first.compiled.routine is not None:
+            from phantomdb.core.query.live.calls import LiveCall
+
+            run = partial(own._rerun, text, operation_name, variables)
+            call = LiveCall(own.session, run, first.compiled, dict(variables))
+            subscription = GraphqlSubscription(LiveQuery(call), None, refuse)
+        elif field.query is not None:  # subscribers of one query share its responses
+            result = LiveResult(own.session, bind, has_steps=field.has_steps)
+            subscription = GraphqlSubscription(LiveQuery(result), None, refuse)
         else:
             subscription = GraphqlSubscription(
                 field.stream(own.session, first.parameters), partial(_pushed_response, first.compiled), refuse
             )
         return subscription.list_as(own.session, self.session, text)
+
+    def _rerun(
+        self, text: str, operation_name: str | None, variables: Mapping[str, object], session: Session
+    ) -> tuple[bytes, GraphqlResult]:
+        """Runs a subscription with fields in Python as a query, for a LiveCall. An error of a field is a result, since
+        a commit may mend it. Raises GraphqlFailed for those that no commit would."""
+        graphql: GraphqlSession = session.frontend("graphql")
+        graphql._limits, graphql._stored = self._limits, self._stored
+        result = graphql._begin(text, variables, operation_name, None, False, is_rerun=True)
+        assert isinstance(result, GraphqlResult)
+        if result.errors and (
+            _data_of(result) is None or any(error["extensions"]["code"] in _INTERRUPTIONS for error in result.errors)
+        ):
+            raise error_of(result)
+        return result.json, result
 
     def _run(self, cached: CachedSchema, operation: Operation, request: Request, lifted: str = "") -> GraphqlResult:
         """`lifted`: the text whose constants have become variables of the request."""

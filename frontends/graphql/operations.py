@@ -120,7 +120,6 @@ class Operation:
         """A compiler for fields of this operation; `variables` as in Compiler."""
         new = Compiler(self.schema, self.fragments, variables, Meter(self.schema.limits), parameter_count)
         new.reads_types = self.definition.operation is OperationType.QUERY
-        new.is_live = self.is_subscription
         return new
 
     def request(self, inputs: Mapping[str, object]) -> Request:

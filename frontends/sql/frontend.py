@@ -468,7 +468,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         parameters, own = own_values(parameters), SqlSession(self.session.another())
         mismatches: Counter[tuple[str, ...]] = Counter()
 
-        from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
+        from phantomdb.core.query.live.queries import BoundQuery, LiveQuery, LiveResult
 
         def bind() -> BoundQuery:
             bound = own.bind(statements[0], parameters, mismatches)
@@ -476,7 +476,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
                 raise FeatureNotSupported("a live query can neither change nor lock rows")
             return BoundQuery(bound.statement, parameter_values(bound.keys, parameters), bound.version)
 
-        return LiveQuery(own.session, bind, mismatches)
+        return LiveQuery(LiveResult(own.session, bind, mismatches))
 
 
 def _may_change_collection(statement: parse.Statement, catalog: Catalog) -> bool:

@@ -170,7 +170,7 @@ def test_a_query_cannot_write(db: phantomdb.Database) -> None:
     assert db.sql("SELECT count(*) FROM issue").scalar() == 3
 
 
-def test_a_field_of_rows_may_run_statements_except_in_subscriptions(db: phantomdb.Database) -> None:
+def test_a_field_of_rows_may_run_statements_except_in_steps(db: phantomdb.Database) -> None:
     with db.session(role="member") as member:
         assert member.graphql("{ issue { rank(base: 10) successor { shouted } } }").data == {
             "issue": [{"rank": 11, "successor": None}, {"rank": 12, "successor": None}]
@@ -180,8 +180,8 @@ def test_a_field_of_rows_may_run_statements_except_in_subscriptions(db: phantomd
     }
     explained = db.graphql("query @explain { issueById(id: 3) { rank } }")
     assert explained.data == {"issueById": {"rank": 3}} and "issueById" in explained.extensions["explain"]
-    [error] = db.frontend("graphql").begin("subscription { issue { rank } }").errors
-    assert "a subscription cannot select rank" in error["message"]
+    [error] = db.frontend("graphql").begin("subscription { issueDeltas { steps { row { rank } } } }").errors
+    assert "steps cannot select the function rank" in error["message"]
     with db.frontend("graphql").begin("subscription { issueById(id: 1) { shouted } }") as results:
         assert next(results).data == {"issueById": {"shouted": "ONE"}}
 

@@ -13,6 +13,7 @@ cdef class TransactionFields:
 cdef class CallStackFields:
     cdef public Py_ssize_t depth
     cdef public bint is_enclosed
+    cdef public object reads
 
 cdef class SessionFields:
     cdef public SettingsFields settings

@@ -1,6 +1,7 @@
 """The layout of the fields that each direct run reads. The subclasses say what they mean."""
 
 from phantomdb.core.activity.backends import Backend
+from phantomdb.core.query.live.reads import Reads
 from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
 from phantomdb.core.query.sessions.settings import ExecutorName, Scope, Settings
@@ -25,6 +26,7 @@ class TransactionFields:
 class CallStackFields:
     depth: int
     is_enclosed: bool
+    reads: Reads | None
 
 class SessionFields:
     settings: Settings

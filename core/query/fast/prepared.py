@@ -434,12 +434,12 @@ class PreparedQueries(SharedCache):
             self._store(statement, kind, cached)
         return cached[1]
 
-    def derived(self, source: T, make: Callable[[T], U]) -> U:
+    def derived(self, source: T, make: Callable[[T], U], kind: str = "source") -> U:
         """The result of `make(source)` for a part of a statement, cached, so that it is the same object each time."""
-        cached = self._cached(source, "source")
+        cached = self._cached(source, kind)
         if cached is None:
             cached = make(source)
-            self._store(source, "source", cached)
+            self._store(source, kind, cached)
         value: U = cached
         return value
 

@@ -139,10 +139,13 @@ class ChangeHub:
             wanted = None if wanted is None or stream._wanted is None else wanted | stream._wanted
         self._wanted = None if wanted is None else frozenset(wanted)
         if self._runner is None and not self._is_closed and (self._streams or self._watchers):
-            reader = _Reader(self.tables, self._wanted_until)
+            reader = self._open_reader()
             self._position_ts = reader.position_ts
             self._runner = threading.Thread(target=self._loop, args=(reader,), name="phantomdb-live", daemon=True)
             self._runner.start()
+
+    def _open_reader(self) -> FeedReader:
+        return FeedReader(self.tables, self._wanted_until)
 
     def _wanted_until(self, timestamp: int) -> frozenset[int] | None:
         with self._mutex:
@@ -175,7 +178,7 @@ class ChangeHub:
 
     # ---------------------------------------------------------------- the thread
 
-    def _loop(self, reader: _Reader) -> None:
+    def _loop(self, reader: FeedReader) -> None:
         try:
             while self._has_subscribers():
                 batch = None
@@ -193,7 +196,7 @@ class ChangeHub:
                         reader.wait()
                 except (SnapshotTooOld, FeedLost):  # behind the retention window, or a huge commit
                     reader.close()
-                    reader = _Reader(self.tables, self._wanted_until)
+                    reader = self._open_reader()
                     self._start_anew(reader.position_ts)
                 except GroupUnavailable as error:
                     self._fail_sharded(error, reader.reached_ts if batch is None else batch.timestamp - 1)
@@ -222,7 +225,7 @@ class ChangeHub:
             self._runner = None  # the next subscriber starts another
             return False
 
-    def _publish(self, reader: _Reader, batch: Batch) -> None:
+    def _publish(self, reader: FeedReader, batch: Batch) -> None:
         with self._mutex:  # subscribers that arrive later do not wait for this batch
             self._position_ts = batch.timestamp
             wanted, streams = self._wanted, list(self._streams)
@@ -296,11 +299,11 @@ class ChangeHub:
             return {*self._streams, *self._watchers}
 
 
-class _Reader:
+class FeedReader:
     """The feed of all rows, with each row's previous state."""
 
-    def __init__(self, tables: TableStore, wanted: Wanted) -> None:
-        self._cursor = open_feed(tables.store, ROWS_PREFIX, None, wanted=wanted)
+    def __init__(self, tables: TableStore, wanted: Wanted, prefix: int = ROWS_PREFIX) -> None:
+        self._cursor = open_feed(tables.store, prefix, None, wanted=wanted)
         self.position_ts, self.hurry = self._cursor.position_ts, self._cursor.hurry
         self._decoder = RowDecoder(tables, self._cursor, (), True, self.position_ts)
 

@@ -23,7 +23,7 @@ from __future__ import annotations
 import threading
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Collection, Hashable, Sequence
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
@@ -43,6 +43,7 @@ from phantomdb.core.values.outputs import Form, RowConverter
 
 if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
+    from phantomdb.core.query.live.hub import ChangeHub
     from phantomdb.core.query.planning.dependencies import Dependencies, Dependency
     from phantomdb.core.query.planning.links import Read
     from phantomdb.core.query.sessions.session import Session
@@ -90,23 +91,13 @@ class BoundQuery(NamedTuple):
 
 
 class LiveQuery(Subscription[LiveUpdate]):
-    """One subscriber. `bind` returns the query. It is called again when the catalog has changed, or when a plan.Field
-    had another type, which `mismatches` counts. Nothing else may use the session. Without `has_steps`, every update is
-    a whole result."""
+    """One subscriber: of the new `result`, or of an equal one that has subscribers."""
 
-    def __init__(
-        self,
-        session: Session,
-        bind: Callable[[], BoundQuery],
-        mismatches: Counter[tuple[str, ...]] | None = None,
-        *,
-        has_steps: bool = True,
-    ) -> None:
-        super().__init__(session.engine.live.catch_up)
+    def __init__(self, result: SharedResult) -> None:
+        super().__init__(result.catch_up)
         self._rows: Rows | None = None  # the rows that it received last
-        result = LiveResult(session, bind, mismatches, has_steps)  # raises the query's errors at once
         with _mutex:
-            self._result = session.engine.shared(LiveResults).setdefault(result.equality, result)
+            self._result = result.session.engine.shared(LiveResults).setdefault(result.equality, result)
             self._result.subscribers.add(self)
 
     @property
@@ -136,45 +127,42 @@ class LiveQuery(Subscription[LiveUpdate]):
             self._result.leave(self)
 
 
-class LiveResult:
-    """The newest result of a query, shared by its subscribers."""
+class SharedResult:
+    """The newest result of something that runs again, shared by its subscribers. Nothing else may use the session."""
 
-    def __init__(
-        self,
-        session: Session,
-        bind: Callable[[], BoundQuery],
-        mismatches: Counter[tuple[str, ...]] | None,
-        has_steps: bool,
-    ) -> None:
+    names: tuple[str, ...] = ()
+    types: tuple[Type, ...] = ()
+    equality: Hashable  # of those that give the same results
+
+    def __init__(self, session: Session) -> None:
         self.session = session
         self.subscribers: set[LiveQuery] = set()
-        self.names: tuple[str, ...] = ()
-        self.types: tuple[Type, ...] = ()
-        self._bind, self._mismatches, self._has_steps = bind, mismatches, has_steps
-        self._running = threading.Lock()  # guards what follows, except _outdated_ts
-        self._has_keys = False  # in columns after the query's own
-        self._watched: frozenset[Dependency] = frozenset()
-        self._dependencies: Dependencies
-        self._watched_inside: frozenset[int] = frozenset()  # relations that its functions have read
-        self._is_registered = False  # the hub has `_watched`; it must before a run
+        self._running = threading.Lock()  # guards what follows, here and in subclasses, except _outdated_ts
         self._rows: Rows | None = None
-        self._updates: dict[tuple[int, Form], tuple[Rows | None, object]] = {}  # by id of the previous rows
         self._outdated_ts = self._seen_ts = 0
         self._is_due = False  # by the clock or the catalog, whatever the timestamps say
-        self._follows_clock = False
-        self._guarded: Guarded[plan.Query] | None = None  # None: no rule concerns the session
-        self._parameters: Sequence[Value] = ()  # with those of the policies
-        self._bound: BoundQuery | None = None
-        bound = bind()
-        self._plan(bound)
-        self._source = bound.query  # kept, so that its id is not reused
+
+    def _comparable(self, parameters: object) -> Hashable:
+        """For `equality`. With parameters that cannot be compared, the result is not shared."""
         try:
-            parameters: Hashable = document.encode(list(bound.parameters))
-        except (TypeError, PhantomError):  # parameters that cannot be compared: not shared
-            parameters = self
-        self.equality: Hashable = id(bound.query), parameters, has_steps, session.visibility
+            return document.encode(parameters)
+        except (TypeError, PhantomError):
+            return self
 
     # ---------------------------------------------------------------- subscribers
+
+    def _hubs(self) -> Sequence[ChangeHub]:
+        return (self.session.engine.live,)
+
+    def catch_up(self) -> None:
+        for hub in self._hubs():
+            hub.catch_up()
+
+    def _watch_at(self, hub: ChangeHub, watched: Collection[Dependency], *, follows_clock: bool = False) -> None:
+        watched = [_quick(one) for one in watched] if self.session.backend.is_user else watched
+        hub.watch(self, watched, follows_clock=follows_clock)
+        if not self.subscribers:  # the last has left meanwhile
+            hub.forget(self)
 
     def leave(self, subscriber: LiveQuery) -> None:
         with _mutex:
@@ -182,7 +170,8 @@ class LiveResult:
             if self.subscribers:
                 return
             self._forget()
-        self.session.engine.live.forget(self)
+        for hub in self._hubs():
+            hub.forget(self)
 
     def _forget(self) -> None:
         """Unregisters this result, so that later subscribers get a new one."""
@@ -229,6 +218,44 @@ class LiveResult:
                     raise
             assert self._rows is not None
             return self._rows, None if before is self._rows else self._update(before, form)
+
+    def _renew(self) -> None:
+        """Runs again, and sets `_rows` and `_seen_ts`. Equal rows stay the same object."""
+        raise NotImplementedError
+
+    def _update(self, before: Rows | None, form: Form) -> object:
+        raise NotImplementedError
+
+
+class LiveResult(SharedResult):
+    """The result of a plan. `bind` returns the query, and raises its errors at once. It is called again when the
+    catalog has changed, or when a plan.Field had another type, which `mismatches` counts. Without `has_steps`, every
+    update is a whole result."""
+
+    def __init__(
+        self,
+        session: Session,
+        bind: Callable[[], BoundQuery],
+        mismatches: Counter[tuple[str, ...]] | None = None,
+        *,
+        has_steps: bool = True,
+    ) -> None:
+        super().__init__(session)
+        self._bind, self._mismatches, self._has_steps = bind, mismatches, has_steps
+        self._has_keys = False  # in columns after the query's own
+        self._watched: frozenset[Dependency] = frozenset()
+        self._dependencies: Dependencies
+        self._watched_inside: frozenset[int] = frozenset()  # relations that its functions have read
+        self._is_registered = False  # the hub has `_watched`; it must before a run
+        self._updates: dict[tuple[int, Form], tuple[Rows | None, object]] = {}  # by id of the previous rows
+        self._follows_clock = False
+        self._guarded: Guarded[plan.Query] | None = None  # None: no rule concerns the session
+        self._parameters: Sequence[Value] = ()  # with those of the policies
+        self._bound: BoundQuery | None = None
+        bound = bind()
+        self._plan(bound)
+        self._source = bound.query  # kept, so that its id is not reused
+        self.equality = id(bound.query), self._comparable(list(bound.parameters)), has_steps, session.visibility
 
     def _renew(self) -> None:
         self._is_due = False
@@ -318,21 +345,17 @@ class LiveResult:
                 self._due()
 
     def _register(self) -> None:
-        hub = self.session.engine.live
-        watched = [_quick(one) for one in self._watched] if self.session.backend.is_user else self._watched
-        hub.watch(self, watched, follows_clock=self._follows_clock)
+        self._watch_at(self.session.engine.live, self._watched, follows_clock=self._follows_clock)
         self._is_registered = True
-        if not self.subscribers:  # the last has left meanwhile
-            hub.forget(self)
 
     def _watch(self, bound: BoundQuery) -> None:
         """Finds the rows that the result depends on. Of the tables that its functions have read, that is all rows."""
-        from phantomdb.core.query.planning.dependencies import Dependencies, Dependency, follows_clock
+        from phantomdb.core.query.planning.dependencies import Dependencies, Dependency, follows_clock, scans_of
 
         catalog, guarded = self.session.catalog, self._guarded
         self._parameters = bound.parameters if guarded is None else guarded.parameters(self.session, bound.parameters)
         tables = {table for relation in self._watched_inside for table in catalog.tables_below(relation)}
-        self._dependencies = Dependencies(bound.query, self._parameters, catalog)
+        self._dependencies = Dependencies(scans_of(bound.query), self._parameters, catalog)
         self._inside = [Dependency(table, (), (), None) for table in tables]
         self._watched, self._is_registered = frozenset((*self._dependencies.current(), *self._inside)), False
         self._follows_clock = follows_clock(
@@ -412,7 +435,7 @@ def _is_quick(part: plan.Part) -> bool:
     return not isinstance(part, plan.Literal) or len(str(part.value)) <= QUICK_CHARACTERS
 
 
-class LiveResults(dict[Hashable, LiveResult]):
+class LiveResults(dict[Hashable, SharedResult]):
     """The live results of a database that have subscribers, by their `equality`."""
 
 

@@ -61,18 +61,25 @@ class _Restricted(NamedTuple):
     conditions: list[plan.Expression]
 
 
-class Dependencies:
-    """The rows on which a query with its parameters depends. Raises FeatureNotSupported if the query reads system
-    tables, whose changes cannot be watched. Without a `catalog` no links are followed."""
+def scans_of(query: plan.Query) -> list[_Restricted]:
+    """The scans of a query with their conditions, which hold for any parameters. Raises FeatureNotSupported if the
+    query reads system tables, whose changes cannot be watched."""
+    names = _aliases(query)
+    scored = _scored_tables(query)
+    return [
+        _Restricted(scan, [_renamed(condition, names) for condition in conditions if scan.table not in scored])
+        for scan, conditions in _scans(optimize(query, before=prune_columns).plan, [])
+    ]
 
-    def __init__(self, query: plan.Query, parameters: Sequence[Value] = (), catalog: Catalog | None = None) -> None:
+
+class Dependencies:
+    """The rows on which a query depends, by its scans_of() and its parameters. Without a `catalog` no links are
+    followed."""
+
+    def __init__(
+        self, scans: Sequence[_Restricted], parameters: Sequence[Value] = (), catalog: Catalog | None = None
+    ) -> None:
         self._catalog = catalog
-        names = _aliases(query)
-        scored = _scored_tables(query)
-        scans = [
-            _Restricted(scan, [_renamed(condition, names) for condition in conditions if scan.table not in scored])
-            for scan, conditions in _scans(optimize(query, before=prune_columns).plan, [])
-        ]
         self._constants, self._context = _constants(scans), EvaluationContext(parameters)
         self._scans = [one for one in scans if one.scan.as_of is None]
         self._plain = [_dependency(*one, self._constants, parameters) for one in self._scans]
@@ -159,7 +166,7 @@ class Dependencies:
 
 def dependencies_of(query: plan.Query, parameters: Sequence[Value] = ()) -> tuple[Dependency, ...]:
     """Returns the dependencies of a query that hold whatever rows the tables have."""
-    return Dependencies(query, parameters).current()
+    return Dependencies(scans_of(query), parameters).current()
 
 
 def _scored_tables(query: plan.Query) -> set[int]:

@@ -47,6 +47,7 @@ class CallStack(CallStackFields):
         self.earlier_view: EarlierView | None = None  # of the running STABLE function
         self.transition: Changes = ()  # the rows of the transition tables of the innermost trigger that has some
         self.read_relations: set[int] | None = None  # if set, it collects the relations that routines name
+        self.reads = None  # if set, it collects what all statements read, and so none takes a fast path
         self.is_behind_lock = False  # see note_lock()
         self.ending_depth = 0  # how many of the outermost routines may end the transaction
         self.has_committed = False  # one of them has, so their statement must not run again

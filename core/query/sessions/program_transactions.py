@@ -71,6 +71,18 @@ class SessionKeyValue:
         return keys.get_for_update(key, timeout_s=timeout_s)
 
 
+class ContextKeyValue(SessionKeyValue):
+    """Keys and values for a function of an App: in its transaction, although no client has begun that."""
+
+    def _keys(self, least: Role) -> TransactionKeyValue:
+        session = self._session()
+        session.require_keys(least)
+        transaction, _ = session.transaction_state.current()
+        keys = TransactionKeyValue(transaction.core, KV_PREFIX, transaction.term, transaction.holder)
+        keys._after_refresh = session.transaction_state.follow_snapshot
+        return keys if (reads := session.call_stack.reads) is None else reads.noting(keys)
+
+
 class SessionTransaction(Resource, TransactionMethods):
     """The open transaction of a session, with the methods of Transaction. With `is_run`, a statement that fails leaves
     it open and no statement can end it, as in Database.run()."""

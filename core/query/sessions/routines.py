@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.call_stack import CallStack
     from phantomdb.core.query.sessions.identity import Identity
     from phantomdb.core.query.sessions.settings import Settings
+    from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.query.sessions.transaction_state import TransactionState
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.core.tables.row_triggers import BlockTrigger, Changes
@@ -203,7 +204,7 @@ class DetachedRoutines:
         self,
         open_session: Callable[[str], CallingSession],
         catalog: Callable[[], Catalog],
-        caller: object = None,
+        caller: SessionState | None = None,
         table: Table | None = None,
     ) -> None:
         self._open_session, self._catalog, self._caller = open_session, catalog, caller
@@ -225,6 +226,8 @@ class DetachedRoutines:
             session = sessions[function] = self._open_session(catalog.objects[schema.database].name)
             if self._caller is not None:
                 session.take_identity(self._caller)
+                session.call_stack.reads = self._caller.call_stack.reads
+                session.call_stack.read_relations = self._caller.call_stack.read_relations
             session.search_path = tuple(dict.fromkeys((schema.name, *context.current().search_path, DEFAULT_SCHEMA)))
         session = sessions[function]
         with nullcontext() if self._table is None else session.identity.as_owner(self._table):

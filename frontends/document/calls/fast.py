@@ -80,7 +80,9 @@ class FastCollection:
         return catalog.version == self._direct.catalog.version
 
     def _is_open_to(self, session: Session) -> bool:
-        """Nothing here knows of grants and policies."""
+        """Nothing here knows of grants and policies, or notes what a subscription reads."""
+        if session.call_stack.reads is not None:
+            return False
         if (role := session.identity.role) is _ADMIN or isinstance(role, str):
             return role is _ADMIN
         rights = session.identity.limited_rights(self._direct.catalog)

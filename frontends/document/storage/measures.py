@@ -50,6 +50,8 @@ class Measures:
     def __init__(self, session: Session, rows: RowTransaction, table: Table) -> None:
         if not may_measure(session, rows, table):
             raise denied(table)
+        if (reads := session.call_stack.reads) is not None:
+            reads.note_table(session, rows, table)
         self._session, self._rows, self._table = session, rows, document_table(session.engine, table)
         self._space = rows.unguarded.space
         self._check: Callable[[], None] = check_of(session) or (lambda: None)

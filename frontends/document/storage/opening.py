@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 
 def documents_of(session: Session, rows: RowTransaction, table: Table) -> Documents:
     """The documents of a table, to read them."""
+    if (reads := session.call_stack.reads) is not None:
+        reads.note_table(session, rows, table)
     rights = session.identity.limited_rights(rows.catalog)
     if rights is not None and not rights.sees_all(table):
         return _guarded(session, rows, table)

@@ -27,7 +27,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.python_functions.context import Context, call_with_context
 from phantomdb.core.python_functions.results import require_finished
 from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role, role_named
@@ -187,10 +186,6 @@ class ComputedField(SchemaField, Struct, frozen=True):
         resolver, compiler = self.resolver, selection.compiler
         compiler.calls_python = True
         runs_statements = resolver.context is not None or bool(resolver.returned_tables)
-        if runs_statements and compiler.is_live:
-            raise FeatureNotSupported(
-                f"a subscription cannot select {resolver.name}, since it would miss changes of what the function reads"
-            )
         if runs_statements and compiler.as_of is not None:
             raise GraphQLError(f"{resolver.name} cannot be selected with asOf: its function would read today's rows")
         if runs_statements:

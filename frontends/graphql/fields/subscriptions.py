@@ -8,7 +8,7 @@
     }
 
 The first two kinds are live queries (core/query/live) with the same plans as queries; _changes is the stream of
-live/hub.py.
+live/hub.py. One that calls an App's code with a context is compiled as a query, and is a LiveCall.
 """
 
 from __future__ import annotations
@@ -42,6 +42,7 @@ from phantomdb.core._ext.wire.json_writer import (
     ValueShape,
 )
 from phantomdb.core.catalog.objects import Table
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.query.live.hub import ChangeStream
 from phantomdb.core.query.live.queries import LiveUpdate
@@ -116,7 +117,8 @@ class LiveField(SchemaField, Struct, frozen=True):
     schema_field: SchemaField
 
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> Any:
-        return _LiveValue(self.schema_field.root(compiler, name, nodes, arguments))
+        field = self.schema_field.root(compiler, name, nodes, arguments)
+        return _LiveValue(field) if compiler.routine is None else field
 
 
 class _LiveValue(SubscribedField):
@@ -206,6 +208,11 @@ class StepsField(SchemaField, Struct, frozen=True):
                 ),
             },
         )
+        if compiler.routine is not None:
+            raise FeatureNotSupported(
+                f"steps cannot select the function {compiler.routine.__name__}, which runs statements of its own; "
+                "subscribe to the list itself"
+            )
         _, node, _ = select_rows(rows, self.origin, (), arguments, test)
         most = compiler.meter.limits.page_rows
         return _LiveSteps(name, nodes, rows.query(node), ConvertedShape(partial(_steps, most), shape, False), key)

@@ -421,7 +421,7 @@ class Compiler:
         if (database := schema.catalog.database(schema.audience.database)) is not None:
             self.builder.set_default_collation(database.collation)
         self.common_tables = count(1 << 20)  # above the numbers of those in inlined functions
-        self.calls_routines = self.calls_python = self.is_live = False
+        self.calls_routines = self.calls_python = False
         self.routine: Callable[..., object] | None = None  # the first Python function that may run statements
         self.tables: set[int] = set()  # that the current root field reads
         self.as_of: plan.Expression | None = None  # ... as of this timestamp

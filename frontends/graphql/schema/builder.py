@@ -224,7 +224,9 @@ class Schema(SchemaBase):
             "Mutation", {**functions["Mutation"], **self._names.mutations}, self._mutation
         )
         self.graphql.subscription_type = self.graphql.root(
-            "Subscription", {**names, **self._names.deltas, "_changes": _NOBODY}, self._subscription
+            "Subscription",
+            {**names, **self._names.deltas, **functions["Query"], "_changes": _NOBODY},
+            self._subscription,
         )
 
     def object_type(self, entity: Entity) -> GraphQLObjectType:
@@ -269,7 +271,7 @@ class Schema(SchemaBase):
         for field in fields.values():
             field.extensions[SCHEMA_FIELD] = LiveField(field.extensions[SCHEMA_FIELD])
         if owner == _NOBODY:
-            fields["_changes"] = changes_field()
+            fields |= {**self._resolver_fields("Query"), "_changes": changes_field()}
         elif owner in self.entities and fields:
             fields[self.entities[owner].fields[DELTAS]] = steps_field(self, self.entities[owner])
         elif (routine := self._names.routines.get(owner)) and routine.entity and routine.endings == ROWS_FIELDS:

@@ -176,7 +176,7 @@ cdef class DirectRun(RunCounter):
 
     cdef object found(self, SessionFields session, parameters):
         cdef RowsFields rows = session.transaction_state.rows
-        if (parameters := self.fits.values(parameters)) is None:
+        if session.call_stack.reads is not None or (parameters := self.fits.values(parameters)) is None:
             return None
         try:
             if rows is None:
