@@ -77,6 +77,7 @@ nav:
       - guides/app.md
       - guides/migrations.md
       - guides/types.md
+      - guides/routes.md
       - guides/python-in-sql.md
       - guides/sqlalchemy.md
       - guides/postgresql.md

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.collection import Collection
     from phantomdb.frontends.graphql.limits import Limits
     from phantomdb.interface import AnyDatabase, AnySession, AnyTransaction
+    from phantomdb.server.route_session import RouteSession
     from phantomdb.server.users.identity import Identity
 
 __all__ = [
@@ -62,6 +63,7 @@ __all__ = [
     "Range",
     "Result",
     "RetryableConflict",
+    "RouteSession",
     "Row",
     "TableRow",
     "Transaction",
@@ -92,6 +94,7 @@ _MODULES = {
     "Range": "core.types.ranges.values",
     "Result": "core.query.result",
     "RetryableConflict": "core.errors",
+    "RouteSession": "server.route_session",
     "Row": "core.python_functions.context",
     "TableRow": "core.query.result.table_rows",
     "Transaction": "core.transactions",

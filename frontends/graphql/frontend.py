@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import partial
 from itertools import starmap
-from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, cast
 
 import msgspec
 from graphql import GraphQLError, GraphQLFormattedError
@@ -411,8 +411,9 @@ class GraphqlSession:
             )
 
         def refuse(error: PhantomError) -> GraphqlResult:
-            is_formatted = isinstance(error, RequestError | GraphqlFailed)
-            return _response(None, error.errors if is_formatted else [field_error(error, (), ())])
+            if isinstance(error, GraphqlFailed):
+                return _response(None, cast("list[GraphQLFormattedError]", error.errors))
+            return _response(None, error.errors if isinstance(error, RequestError) else [field_error(error, (), ())])
 
         first, _ = request()
         field = first.compiled.fields[0]

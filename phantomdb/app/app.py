@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal, TypeVar, overload
+from typing import TYPE_CHECKING, Literal, TypeVar, cast, overload
 
 from graphql import GraphQLError
 from msgspec.structs import replace
@@ -65,18 +65,23 @@ class App:
     before the App starts (docs/guides/migrations.md). `limits` hold for each GraphQL request. `version` is what nodes
     compare; by default a digest of the code. A decorator raises InvalidDefinition or InvalidArgument for what it cannot
     honour, and returns its function as it is.
+
+    `routes` is an ASGI application that servers offer beside their own routes (docs/guides/routes.md).
     """
 
     def __init__(
         self,
         *,
         migrations: str | os.PathLike[str] | None = None,
+        routes: ASGIApp | None = None,
         limits: Limits | None = None,
         version: str | None = None,
     ) -> None:
         untyped: object = migrations  # programs need not be typed
         if not isinstance(untyped, str | os.PathLike | None) or untyped == "":
             raise InvalidArgument(f"migrations must be the path of a folder, not {migrations!r}")
+        if routes is not None and (isinstance(routes, type) or not callable(cast("object", routes))):
+            raise InvalidArgument(f"routes must be an ASGI application, such as FastAPI(), not {routes!r}")
         if not isinstance(limits, Limits | None):
             raise InvalidArgument(f"limits must be a phantomdb.Limits, not {limits!r}")
         if version is not None and not _is_line(version):
@@ -91,6 +96,7 @@ class App:
         self._code: list[object] = []  # all that the version covers
         self._is_in_use = False
         self.login: LoginHook | None = None
+        self.routes = routes
 
     # ---------------------------------------------------------------- registration
 

@@ -11,8 +11,8 @@
                                                           v
                                                   a job that has a turn, and a session (requests/)
 
-node/ serves the other protocols; all pass one admission/, which has the keys, limits and counters.
-docs/reference/http.md has the routes; /openapi.json describes them for programs.
+app_routes.py mounts an App's own routes. node/ serves the other protocols; all pass one admission/, which has
+the keys, limits and counters. docs/reference/http.md has the routes; /openapi.json describes them for programs.
 """
 
 from __future__ import annotations

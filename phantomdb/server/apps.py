@@ -16,11 +16,14 @@ from phantomdb.core.errors import CommitUnknown, GroupUnavailable, InvalidArgume
 from phantomdb.core.query.engine import Application
 
 if TYPE_CHECKING:
+    from starlette.types import ASGIApp
+
     from phantomdb.core.database import Database
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.users.identity import LoginHook
 
 FAILOVER_ERRORS = NotLeader, CommitUnknown, GroupUnavailable, RetryableConflict
+NOT_STARTED = "the lifespan of the App's routes has failed to start; the log says where"
 RETRY_S = 0.05  # between two attempts to prepare the App, while the cluster has no leader
 log = logging.getLogger("phantomdb.app")
 
@@ -30,6 +33,7 @@ class ServedApp(Application, Protocol):
     """A phantomdb.App."""
 
     login: LoginHook | None
+    routes: ASGIApp | None
 
     def prepare(self, database: Database) -> None: ...
     def running(self, database: Database) -> AbstractContextManager[None]: ...
@@ -84,6 +88,11 @@ def started_app(app: ServedApp, host: DatabaseHost, database: Database) -> Itera
 def login_hook_of(database: Database) -> LoginHook | None:
     app = database.queries.app
     return app.login if isinstance(app, ServedApp) else None
+
+
+def routes_of(database: Database) -> ASGIApp | None:
+    app = database.queries.app
+    return app.routes if isinstance(app, ServedApp) else None
 
 
 def load_app(name: str) -> ServedApp:

@@ -16,6 +16,7 @@ import faulthandler
 import logging
 import os
 import signal
+import socket
 import sys
 import threading
 import time
@@ -25,7 +26,8 @@ from types import FrameType
 
 import uvicorn
 
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import InvalidArgument, PhantomError
+from phantomdb.server.apps import NOT_STARTED
 from phantomdb.server.cluster.served import RemovedWhileRunning
 from phantomdb.server.connections import HttpServer
 
@@ -168,6 +170,13 @@ class Server(HttpServer):
     def handle_exit(self, sig: int, frame: FrameType | None) -> None:
         self._ending.told(sig)
         super().handle_exit(sig, frame)
+
+    async def startup(self, sockets: list[socket.socket] | None = None) -> None:
+        try:
+            await super().startup(sockets)
+        finally:
+            if self.lifespan.should_exit:  # only an App's part of the lifespan can fail
+                self._ending.fail(InvalidArgument(NOT_STARTED))
 
     async def main_loop(self) -> None:
         """A signal that came before uvicorn installed its handlers may have been lost: Python ignores what a handler

@@ -13,7 +13,7 @@ import os
 import socket
 import ssl
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, nullcontext, suppress
 from ipaddress import IPv4Network
 from typing import TYPE_CHECKING, Protocol, cast, runtime_checkable
 
@@ -29,6 +29,8 @@ from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.frontends import frontend, installed
 from phantomdb.server import console, failures
 from phantomdb.server.admission.admission import Admission
+from phantomdb.server.app_routes import AppRoutes
+from phantomdb.server.apps import routes_of
 from phantomdb.server.backups import operations as backup
 from phantomdb.server.cluster import operations as cluster
 from phantomdb.server.cluster.relay import Relay
@@ -117,11 +119,18 @@ def application(
     service = Service(database, admission or Admission.of_folder(database.path, options or ServerOptions()), host)
     if admission is not None and options not in (None, admission.options):
         log.warning("application() ignores `options`, since it takes those of `admission`")
-    return application_of(service, listeners or {}, tls, is_embedded=admission is None)
+    return application_of(
+        service, listeners or {}, tls, is_embedded=admission is None, routes_of_app=routes_of(database)
+    )
 
 
 def application_of(
-    service: Service, listeners: Mapping[str, socket.socket], tls: ssl.SSLContext | None, *, is_embedded: bool
+    service: Service,
+    listeners: Mapping[str, socket.socket],
+    tls: ssl.SSLContext | None,
+    *,
+    is_embedded: bool,
+    routes_of_app: ASGIApp | None = None,
 ) -> Starlette:
     """application() for a service that the caller has made. `is_embedded`: as for Lifetime."""
     host = service.host
@@ -132,23 +141,22 @@ def application_of(
     @asynccontextmanager
     async def lifespan(_app: Starlette) -> AsyncIterator[None]:
         try:
-            yield
+            async with nullcontext() if mounted is None else mounted.lifespan():
+                yield
         finally:
             await asyncio.to_thread(lifetime.close)
 
     graphql = graphql_http.GraphqlEndpoint(service)
+    own = [*graphql.routes, *console.routes(service), *routes(_DESCRIBED), *_routes_of_frontends(service)]
+    mounted = None if routes_of_app is None else AppRoutes(routes_of_app, service, own)
     app = Starlette(
-        routes=[
-            *graphql.routes,
-            *console.routes(service),
-            *routes(_DESCRIBED),
-            *_routes_of_frontends(service),
-        ],
+        routes=own,
         middleware=[
             *_behind_proxies(service.options),
             *_cross_origin(service.options, has_cookies=service.login is not None),
             Middleware(DatabasePaths),
             Middleware(Guard, service=service, declarations=DECLARATIONS),
+            *([] if mounted is None else [Middleware(mounted.before)]),
             *([] if host is None else [Middleware(Relay, host=host)]),
             Middleware(Idempotency, service=service),
             Middleware(graphql.first),

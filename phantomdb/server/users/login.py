@@ -40,10 +40,12 @@ class Login:
     def __init__(self, hook: LoginHook, with_context: WithContext, timeout_s: float) -> None:
         self._hook, self._with_context, self._timeout_s = hook, with_context, timeout_s
         self._pool = ThreadPoolExecutor(THREADS, "phantomdb-login")
+        self.is_of_app: Callable[[Scope], bool] = lambda _scope: False  # whether a request is for the App's routes
 
     async def caller(self, scope: Scope, address: str) -> Caller | PhantomError | None:
         """None: the hook knows no such user, or users do not get this route."""
-        if not scope["path"].removeprefix(scope.get("root_path", "")).startswith(_USERS_PATHS):
+        path = scope["path"].removeprefix(scope.get("root_path", ""))
+        if not (path.startswith(_USERS_PATHS) or self.is_of_app(scope)):
             return None
         try:
             async with asyncio.timeout(self._timeout_s):
