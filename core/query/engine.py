@@ -31,8 +31,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.live.hub import ChangeHub
     from phantomdb.core.query.planning.known_fields import FieldsCache
     from phantomdb.core.query.planning.statistics import StatisticsCache
-    from phantomdb.core.query.sessions.routines import CallingSession, DetachedRoutines
-    from phantomdb.core.query.sessions.state import SessionState
+    from phantomdb.core.query.sessions.routines import Caller, CallingSession, DetachedRoutines
     from phantomdb.core.query.vector.executor import VectorExecutor
     from phantomdb.core.query.workspace import Workspace
     from phantomdb.core.storage.store import LocalStore
@@ -197,7 +196,7 @@ class QueryEngine:
                 return True
         return False
 
-    def detached_routines(self, caller: SessionState | None = None, table: Table | None = None) -> DetachedRoutines:
+    def detached_routines(self, caller: Caller | None = None, table: Table | None = None) -> DetachedRoutines:
         """Runs users' functions for work that has no session, with the role and settings of the session `caller`."""
         from phantomdb.core.query.sessions.routines import DetachedRoutines
 

@@ -234,6 +234,7 @@ def test_both_work_at_each_node_and_through_a_failover(
         leader.kill()
         with pytest.raises(ConnectionClosed):
             everywhere.pop(0)()
+        eventually(lambda: post(others[0]) == 4)  # an election may outlast a request's patience
         assert post(others[0], 5) == 5
         require(5, 1, 2)
         db.kv.put(b"key", b"...")

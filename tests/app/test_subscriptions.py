@@ -173,6 +173,16 @@ def test_keys_count(db: Database, read: Read) -> None:
     assert db.queries.live.watcher_count == db.queries.live_keys.watcher_count == 0
 
 
+def test_a_hub_that_is_behind_does_not_take_back_what_the_other_has_told(db: Database) -> None:
+    with subscribed(db, scalar("SELECT count(*) FROM other")) as results:
+        earlier = db.timestamp
+        assert now(results) == 0
+        db.sql("INSERT INTO other VALUES (1)")
+        db.queries.live.catch_up()
+        results._source._result._outdated(earlier)
+        assert now(results) == 1
+
+
 def test_only_a_mutation_of_a_writer_changes_keys_and_only_with_its_commit(db: Database) -> None:
     assert db.graphql("mutation { put(fails: true) }").errors and db.kv.get(b"put") is None
     with db.session(role="member") as member:

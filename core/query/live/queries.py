@@ -181,8 +181,8 @@ class SharedResult:
 
     def _outdated(self, timestamp: int) -> None:
         """The hub calls this when a commit may have changed the result."""
-        self._outdated_ts = timestamp
         with _mutex:
+            self._outdated_ts = max(self._outdated_ts, timestamp)  # one hub may be behind another
             subscribers = list(self.subscribers)
         for subscriber in subscribers:
             subscriber._wake()

@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.call_stack import CallStack
     from phantomdb.core.query.sessions.identity import Identity
     from phantomdb.core.query.sessions.settings import Settings
-    from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.query.sessions.transaction_state import TransactionState
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.core.tables.row_triggers import BlockTrigger, Changes
@@ -42,6 +41,12 @@ if TYPE_CHECKING:
     from phantomdb.core.values import Type
 
 T = TypeVar("T")
+
+
+class Caller(Protocol):
+    """A session for whose statement routines run in another thread."""
+
+    call_stack: CallStack
 
 
 class CallingSession(Protocol):
@@ -204,7 +209,7 @@ class DetachedRoutines:
         self,
         open_session: Callable[[str], CallingSession],
         catalog: Callable[[], Catalog],
-        caller: SessionState | None = None,
+        caller: Caller | None = None,
         table: Table | None = None,
     ) -> None:
         self._open_session, self._catalog, self._caller = open_session, catalog, caller
