@@ -147,7 +147,9 @@ class _Answer:
         try:
             async with self._limit:
                 await app(scope, self._received, self._sent)
-        except TimeoutError:
+        except Exception:
+            if self._held:  # uvicorn ends the connection after an exception, so the client must not use it again
+                self._held[0]["headers"].append((b"connection", b"close"))
             if not self._limit.expired():
                 raise
             raise CommitUnknown(

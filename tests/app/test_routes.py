@@ -115,6 +115,7 @@ def test_a_function_is_one_transaction_and_its_mistake_is_only_logged(
         answer = client.post("/notes", json=[5, 1], headers=ADA)
         eventually(lambda: "note_pkey" in caplog.text)
     assert (answer.status_code, answer.text) == (500, "Internal Server Error")
+    assert answer.headers["connection"] == "close"
     assert db.sql("SELECT count(*) FROM note").scalar() == 2
 
 

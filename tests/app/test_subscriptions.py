@@ -12,6 +12,7 @@ from graphql import GraphQLError
 
 import phantomdb
 from phantomdb import App, Context, Database, Row
+from phantomdb.core.query import query_executor
 from phantomdb.core.query.live import hub, reads
 from phantomdb.errors import GraphqlFailed, ReadOnlyTransaction
 from tests.support.waiting import PATIENCE_S
@@ -115,21 +116,19 @@ def test_a_query_runs_again_for_the_rows_that_it_has_read_and_no_others(db: Data
             assert now(results) == body
 
 
-@pytest.mark.parametrize("is_call", [True, False])
-def test_functions_in_the_threads_of_the_vector_executor_count(db: Database, is_call: bool) -> None:
-    text = "SELECT max(body_of(id)) FROM other"
-    db.sql("INSERT INTO other VALUES (1); CREATE TABLE many AS SELECT 1 AS id FROM generate_series(1, 3)")
+def test_functions_in_the_threads_of_the_vector_executor_count(db: Database, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(query_executor, "_needs_session", lambda _: False)  # as if the row executor could not run it
+    db.sql("""INSERT INTO other VALUES (1);
+        CREATE FUNCTION called(n integer) RETURNS text STABLE LANGUAGE plpgsql AS 'BEGIN RETURN body_of(n); END'""")
 
     def read(context: Context) -> object:
         context.sql("SET LOCAL phantomdb.executor = vector")
-        return context.sql(text).scalar()
+        return context.sql("SELECT max(called(id)) FROM other").scalar()
 
-    if not is_call:
-        db.sql("INSERT INTO other SELECT generate_series(10, 30000)")
-    with subscribed(db, read) if is_call else db.live("SELECT body_of(min(id)) FROM other") as results:
-        assert results.next(0) is not None
+    with subscribed(db, read) as results:
+        assert now(results) == "a"
         db.sql("UPDATE note SET body = 'z' WHERE id = 1")
-        assert "'z'" in repr(results.next(0)).replace('"', "'")
+        assert now(results) == "z"
 
 
 @pytest.mark.parametrize(
