@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from phantomdb import aio, dbapi, errors
     from phantomdb.app.app import App
     from phantomdb.app.delivery import Change
+    from phantomdb.app.jobs.awaited import AsyncSession
     from phantomdb.client.database import RemoteDatabase
     from phantomdb.client.mongo import AsyncMongoClient, MongoClient
     from phantomdb.core.database import Database
@@ -49,6 +50,7 @@ __all__ = [
     "AnyTransaction",
     "App",
     "AsyncMongoClient",
+    "AsyncSession",
     "Change",
     "Collection",
     "Context",
@@ -80,6 +82,7 @@ _MODULES = {
     **dict.fromkeys(("AnyDatabase", "AnySession", "AnyTransaction"), "interface"),
     "App": "app.app",
     "AsyncMongoClient": "client.mongo",
+    "AsyncSession": "app.jobs.awaited",
     "Change": "app.delivery",
     "Collection": "frontends.document.collection",
     "Context": "core.python_functions.context",

@@ -181,7 +181,7 @@ def phantomdb_seed():
 @pytest.mark.parametrize("number", [1, 2])
 def test_a_booking_sends_one_mail(phantomdb_db, number):
     phantomdb_db.sql("INSERT INTO booking VALUES (?)", [number])
-    app.wait_for_handlers(phantomdb_db, 120)
+    app.wait_until_idle(phantomdb_db, 120)
     assert phantomdb_db.sql("TABLE mail").fetchall() == [(number,)]
 """
 

@@ -21,6 +21,8 @@ from phantomdb.core.roles import CLAIMS
 from phantomdb.core.support.savepoints import SavepointGuard
 
 if TYPE_CHECKING:
+    from datetime import timedelta
+
     from phantomdb.core.query.sessions.session import Session
 
 T = TypeVar("T")
@@ -117,6 +119,14 @@ class Context(QueryMethods):
         if state.is_read_only:
             raise ReadOnlyTransaction("after_commit() is for mutations: this function only reads")
         state.after_commit.append(partial(_call_after_commit, partial(function, *arguments, **named)))
+
+    def enqueue(self, job: Callable[..., object], /, *, delay: timedelta | None = None, **arguments: object) -> int:
+        """Has a function of `@app.job` called with the arguments, `delay` from now, if this transaction commits
+        (docs/guides/jobs.md). The caller needs no grant. Returns the job's id. Raises InvalidArgument."""
+        if (app := self.session.engine.app) is None:
+            raise InvalidArgument("enqueue() needs a database with an App")
+        with self.as_admin():
+            return int(app.enqueue(self, job, delay=delay, **arguments).scalar())
 
     def _open(self) -> Session:
         if not self._is_open:

@@ -70,6 +70,9 @@ class Application(Protocol):
 
     def install(self, engine: QueryEngine) -> None: ...
 
+    @property
+    def enqueue(self) -> Callable[..., Any]: ...
+
 
 class _Part(Generic[T]):
     """A lazy attribute: it is created, and its module imported, on first access. After that it is a plain attribute."""

@@ -2,7 +2,7 @@
 
     install(engine)      functions, fields and limits     in each process that runs statements, workers included
     prepare(database)    migrations, then consumers       before the first request, in each process that has running()
-    running(database)    the handlers                     in a program's open(), and in a server or node itself
+    running(database)    the handlers and jobs            in a program's open(), and in a server or node itself
 
 A node reopens its database when it joins a cluster or gets a copy, and then does all three again.
 """
@@ -12,9 +12,9 @@ from __future__ import annotations
 import os
 import re
 import sys
-import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
+from datetime import timedelta
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, TypeVar, cast, overload
@@ -23,6 +23,9 @@ from graphql import GraphQLError
 from msgspec.structs import replace
 
 from phantomdb.app.delivery import Handler
+from phantomdb.app.jobs import lifecycle
+from phantomdb.app.jobs.definition import Job
+from phantomdb.app.jobs.schedule import Schedule
 from phantomdb.app.migration_files import Migration, read_folder
 from phantomdb.app.migrations import migrate, pending
 from phantomdb.core.database import Database
@@ -49,12 +52,15 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp
 
     from phantomdb.client.awaited.database import AsyncDatabase
+    from phantomdb.core.consumers.batches import RunsSql
     from phantomdb.core.python_functions.context import Context
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.roles import AnyRole
     from phantomdb.interface import AnyDatabase
+    from phantomdb.server.apps import CatchUp
 
 F = TypeVar("F", bound=Callable[..., object])
+R = TypeVar("R")
 
 
 class App:
@@ -93,6 +99,7 @@ class App:
         self._resolvers: dict[tuple[str, str, str], Resolver] = {}
         self._operations: list[str] = []
         self._handlers: dict[str, Handler] = {}
+        self._jobs: dict[Callable[..., object], Job] = {}
         self._code: list[object] = []  # all that the version covers
         self._is_in_use = False
         self.login: LoginHook | None = None
@@ -178,21 +185,100 @@ class App:
         self, *tables: str, retries: int = 8, pause_s: float = 1.0, name: str | None = None, database: str | None = None
     ) -> Callable[[F], F]:
         """Decorator: calls `function(context, change)` for each changed row of the tables, after its commit: at least
-        once, in order, and in one process (docs/guides/consumers.md). If it raises, it is called `retries` times again,
-        after pauses that begin at `pause_s` and double; then the change goes to the table on_change.failure. `name` is
-        that of its consumer, by default the function's. `database` is one of CREATE DATABASE; by default that of
-        open(), and in a server main."""
+        once, in order for each row, and in one process (docs/guides/consumers.md). `retries`, `pause_s` and `database`
+        are as for job(). `name` is that of its consumer, by default the function's."""
         if not tables or not all(type(table) is str and table for table in tables):
             raise InvalidArgument('on_change() takes the names of tables: @app.on_change("issue")')
 
         def register(function: F) -> F:
-            handler = Handler(function, name or getattr(function, "__name__", ""), tables, retries, pause_s, database)
-            self._require_new(handler.name in self._handlers, handler.name)
+            handler = Handler(
+                name=name or getattr(function, "__name__", ""),
+                retries=retries,
+                pause_s=pause_s,
+                database=database,
+                function=function,
+                tables=tables,
+            )
+            self._require_new(any(one.name == handler.name for one in self._queues), handler.name)
             self._note(function, handler.name, tables, retries, pause_s, database)
             self._handlers[handler.name] = handler
             return function
 
         return register
+
+    @overload
+    def job(self, function: F, /) -> F: ...
+    @overload
+    def job(
+        self,
+        /,
+        *,
+        retries: int = 8,
+        pause_s: float = 1.0,
+        concurrency: int = 10,
+        cron: str | None = None,
+        timezone: str = "UTC",
+        name: str | None = None,
+        database: str | None = None,
+    ) -> Callable[[F], F]: ...
+
+    def job(
+        self,
+        function: F | None = None,
+        /,
+        *,
+        retries: int = 8,
+        pause_s: float = 1.0,
+        concurrency: int = 10,
+        cron: str | None = None,
+        timezone: str = "UTC",
+        name: str | None = None,
+        database: str | None = None,
+    ) -> F | Callable[[F], F]:
+        """Decorator: a blocking or async `function(db, **arguments)` that runs at least once after each enqueue(), and
+        at each tick of `cron` in `timezone` (docs/guides/jobs.md). At most `concurrency` run at a time in a cluster. If
+        it raises, it is called `retries` times again, after pauses that begin at `pause_s` and double; then it stays in
+        job.queue as failed. `name` is that of its rows, by default the function's. `database` is one of CREATE
+        DATABASE; by default that of open(), and in a server main."""
+        if function is not None and not callable(function):
+            raise InvalidArgument(f"job() takes its options by name, such as name= or cron=, not {function!r}")
+        schedule = None if cron is None else Schedule(cron, timezone)
+
+        def register(function: F) -> F:
+            job = Job(
+                name=name or getattr(function, "__name__", ""),
+                retries=retries,
+                pause_s=pause_s,
+                database=database,
+                function=function,
+                concurrency=concurrency,
+                schedule=schedule,
+            )
+            self._require_new(function in self._jobs or any(one.name == job.name for one in self._queues), job.name)
+            self._note(function, job.name, retries, pause_s, concurrency, cron, timezone, database)
+            self._jobs[function] = job
+            return function
+
+        return register if function is None else register(function)
+
+    def enqueue(
+        self,
+        database: RunsSql[R],
+        job: Callable[..., object],
+        /,
+        *,
+        delay: timedelta | None = None,
+        **arguments: object,
+    ) -> R:
+        """Context.enqueue() for the admin's database, session or transaction, also one of connect(). Returns the result
+        of an INSERT with the job's id; in asyncio, await it. Raises InvalidArgument."""
+        if not callable(job) or job not in self._jobs:
+            raise InvalidArgument(f"enqueue() takes a function whose top decorator is this App's job(), not {job!r}")
+        return self._jobs[job].enqueue(database, arguments, delay)
+
+    @property
+    def _queues(self) -> list[Handler | Job]:
+        return [*self._handlers.values(), *self._jobs.values()]
 
     def persist(self, text: str) -> str:
         """Stores a GraphQL document, and returns the SHA-256 that requests may send in its place. With
@@ -259,7 +345,7 @@ class App:
             graphql.stored.add(text)
 
     def prepare(self, database: Database) -> None:
-        """Installs the App, applies its pending migrations, and creates the consumers of its handlers. Raises
+        """Installs the App, applies its pending migrations, and creates what its handlers and jobs need. Raises
         MigrationFailed."""
         self.install(database.queries)
         if database.options.read_only:
@@ -269,37 +355,26 @@ class App:
         since = database.timestamp  # other nodes go on writing, and a backfill has not seen what comes after it
         if self._migrations:
             list(migrate(database, self._migrations))
-        for handler in self._handlers.values():
-            handler.prepare(database, since if self._migrations else 0)
+        lifecycle.prepare(self._queues, database, since if self._migrations else 0)
 
     @contextmanager
-    def running(self, database: Database) -> Iterator[None]:
-        """Runs the handlers of a prepared App for the time of the block."""
-        with ExitStack() as stack:
-            for handler in self._handlers.values():
-                stack.enter_context(handler.running(database))
+    def running(self, database: Database, catch_up: CatchUp | None = None) -> Iterator[None]:
+        """Runs the handlers and jobs of a prepared App for the time of the block. A node gives `catch_up`."""
+        with lifecycle.running(self._queues, database, catch_up):
             yield
 
     def start(self, database: Database) -> None:
         """prepare(), and then running() until the database is closed."""
         self.prepare(database)
-        if self._handlers:  # else nothing is to keep a forgotten database from the garbage collector
+        if self._queues:  # else nothing is to keep a forgotten database from the garbage collector
             stack = ExitStack()
             stack.enter_context(self.running(database))
             database.at_close(stack.close)
 
-    def wait_for_handlers(self, database: Database, timeout_s: float = 10.0) -> None:
-        """For tests: returns once the handlers are done with all changes, also with those that they have made
-        themselves. Raises TimeoutError."""
-        deadline = time.monotonic() + timeout_s
-        while True:
-            timestamp = database.timestamp
-            for handler in self._handlers.values():
-                handler.wait(database, deadline)
-            if database.timestamp == timestamp:
-                return
-            if time.monotonic() > deadline:
-                raise TimeoutError("a handler or another writer keeps changing the database")
+    def wait_until_idle(self, database: Database, timeout_s: float = 10.0, *, skip: timedelta | None = None) -> None:
+        """For tests: returns once the handlers are done with all changes, and no job is due, runs or waits for a retry.
+        `skip` lets that time pass for the delayed jobs, and leaves out the pauses of retries. Raises TimeoutError."""
+        lifecycle.wait_until_idle(self._queues, database, timeout_s, skip)
 
     def context(
         self, database: Database, *, role: AnyRole = "admin", claims: Mapping[str, object] | None = None
@@ -333,7 +408,7 @@ class App:
         given = database.embedded if isinstance(database, OpenedDatabase) else database
         options = options or ServerOptions()
         if isinstance(given, DatabaseMethods):
-            has_code = bool(self._functions or self._resolvers or self._handlers or self._migrations)
+            has_code = bool(self._functions or self._resolvers or self._queues or self._migrations)
             return Endpoint(RemoteService(self, given, options, has_code=has_code))
         if not isinstance(given, Database):
             raise TypeError(f"asgi() takes a database from open() or connect(), not a {type(given).__name__}")

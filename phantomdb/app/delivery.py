@@ -1,37 +1,38 @@
 """Delivers changes to the handlers of `@app.on_change` (docs/guides/consumers.md).
 
-Each handler has a consumer, and a thread in each process that runs the App. The thread that delivers is the one that
-holds the consumer's advisory lock, and in a cluster it is on the leader. It gives one change at a time to the handler,
+Each handler has a consumer, and a worker on the leader (jobs/worker.py). It gives one change at a time to the handler,
 each in its own transaction. The last one of a commit also acknowledges that commit. The commits of the App's
 migrations are only acknowledged.
+
+A change that fails is parked in job.queue, and so is each later change of its row while it waits there. The worker
+retries these between the commits of the feed.
 """
 
 from __future__ import annotations
 
 import inspect
 import logging
-import threading
 import time
-import traceback
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from hashlib import blake2b
 from typing import TYPE_CHECKING
 
+import msgspec
+
+from phantomdb.app import stored_changes
+from phantomdb.app.jobs.queue import Entry, Failure, Queue, is_passing, seconds_until
+from phantomdb.app.jobs.worker import POLL_S, NotRun, Worker, require_run
 from phantomdb.app.migrations import is_migration
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Table
 from phantomdb.core.consumers import positions
-from phantomdb.core.errors import DatabaseClosed, FeedLost, InvalidArgument, PhantomError
-from phantomdb.core.errors.statements import InvalidDefinition, QueryError, UndefinedDatabase, UndefinedTable
+from phantomdb.core.errors import DatabaseClosed, FeedLost, PhantomError
+from phantomdb.core.errors.statements import InvalidDefinition, QueryError, UndefinedDatabase
 from phantomdb.core.python_functions.context import Context, Row, call_with_context, run_until_committed
 from phantomdb.core.tables.changes import RowBatch, RowChange, converted
 from phantomdb.core.values.json_outputs import encode, interoperable, json_rows
 from phantomdb.core.values.outputs import Form, python_rows, stored_rows
-from phantomdb.protocol.errors import ConnectionLost, Overloaded, TransactionLost
-from phantomdb.server.apps import FAILOVER_ERRORS
 
 if TYPE_CHECKING:
     from phantomdb.core.consumers.batches import ConsumerBatch
@@ -40,16 +41,10 @@ if TYPE_CHECKING:
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.methods import ProgramSession
 
-POLL_S = 0.25  # between looks at the lock, the leadership and the end
-LOOK_S = 0.002  # between two looks whether a handler is done
-PAUSE_S_MAX = 60.0  # between two attempts
-MIGRATION_S = 5.0  # after the start, a table that is still missing is worth a warning: its name may be mistyped
-STOP_S = 10.0  # how long the end waits for a running handler
-# Row security without a policy keeps the rows from all but the admin, whatever their own tables show.
-FAILURES = """CREATE SCHEMA IF NOT EXISTS on_change;
-    CREATE TABLE IF NOT EXISTS on_change.failure (consumer text NOT NULL, failed_at timestamptz NOT NULL DEFAULT now(),
-        attempts integer NOT NULL, error text NOT NULL, change json NOT NULL);
-    ALTER TABLE on_change.failure ENABLE ROW LEVEL SECURITY"""
+PARK = """INSERT INTO job.queue (name, arguments, run_at, row_key, row_values)
+    VALUES (?, ?::text::json, coalesce(?, now()), ?, ?) RETURNING id"""
+ROWS_TIME = """SELECT run_at FROM job.queue WHERE name = ? AND row_key = ? AND failed_at IS NULL
+    ORDER BY run_at DESC LIMIT 1"""
 log = logging.getLogger("phantomdb.app")
 
 
@@ -65,13 +60,15 @@ class Change:
     key: tuple[object, ...] | None
     old: Row | None
     new: Row | None
-    _stored: RowChange | None = field(default=None, repr=False, compare=False)  # a program's own change has none
+    _stored: RowChange | bytes | None = field(default=None, repr=False, compare=False)  # of a retry, its JSON
     is_rewrite: bool = field(default=False, kw_only=True)
 
     @property
     def json(self) -> bytes:
         """All fields as JSON that JavaScript reads without loss: the timestamp and other long numbers are strings."""
-        if self._stored is None:
+        if isinstance(self._stored, bytes):
+            return self._stored
+        if self._stored is None:  # a program's own change
             key, old, new = map(interoperable, (self.key, self.old, self.new))
         else:
             change = _in_form(self._stored, partial(json_rows, for_javascript=True))
@@ -84,26 +81,17 @@ def _in_form(stored: RowChange, form: Form) -> RowChange:
     return converted(RowBatch(0, (stored,)), form).changes[0]
 
 
-@dataclass(frozen=True)
-class Handler:
+@dataclass(frozen=True, kw_only=True)
+class Handler(Queue):
     """What on_change() was given. Raises InvalidArgument or InvalidDefinition for what cannot be honoured."""
 
     function: Callable[[Context, Change], object]
-    name: str
     tables: tuple[str, ...]
-    retries: int
-    pause_s: float
-    database: str | None
 
     def __post_init__(self) -> None:
         function = self.function
         positions.require_name(self.name)
-        if type(self.retries) is not int or self.retries < 0:
-            raise InvalidArgument(f"retries must be a count, not {self.retries!r}")
-        if type(self.pause_s) not in (int, float) or not 0 <= self.pause_s <= PAUSE_S_MAX:
-            raise InvalidArgument(f"pause_s must be 0 to {PAUSE_S_MAX:g} seconds, not {self.pause_s!r}")
-        if self.database is not None and (type(self.database) is not str or not self.database):
-            raise InvalidArgument(f"database must be a name, not {self.database!r}")
+        super().__post_init__()
         lazy = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
         if any(is_such(function) for is_such in lazy):
             raise InvalidDefinition(f"{self.name} must be a plain function; it may call asyncio.run()")
@@ -112,111 +100,45 @@ class Handler:
         except TypeError:
             raise InvalidDefinition(f"{self.name} must take a context and a change") from None
 
-    def prepare(self, database: Database, since: int) -> None:
-        """Creates the consumer, at any node: the first one of a release takes requests long before the leader has the
-        handler. A node gets the errors of a failover; after others the delivery tries again, and logs them."""
-        delivery = _Delivery(self, database)
-        try:
-            with delivery.session() as session:
-                delivery.prepare(session, since)
-        except PhantomError as error:
-            if database.store.replica is not None and isinstance(error, FAILOVER_ERRORS):
-                raise
-
     def skip_backlog(self, database: Database) -> None:
         """Moves the consumer, if there is one, past all commits so far."""
         skip = "SELECT pg_acknowledge(name, $2) FROM pg_consumers WHERE name = $1 AND position < $2"
         with suppress(UndefinedDatabase), database.session(self.database) as session:
             session.sql(skip, [self.name, database.timestamp])
 
-    def wait(self, database: Database, deadline: float) -> None:
-        """Returns once the consumer has passed all changes so far. Raises TimeoutError at the monotonic deadline."""
-        with database.session(self.database) as session:
-            with session.changes(self.tables, timeout_s=0, consumer=self.name) as feed:
-                last = max((batch.timestamp for batch in feed if batch.changes), default=0)
-            while session.sql("SELECT position < ? FROM pg_consumers WHERE name = ?", [last, self.name]).scalar():
-                if time.monotonic() > deadline:
-                    raise TimeoutError(f"the handler {self.name} is not done; the log phantomdb.app has its failures")
-                time.sleep(LOOK_S)
-
-    @contextmanager
-    def running(self, database: Database) -> Iterator[None]:
-        """Delivers for the time of the block."""
-        if database.options.read_only:
-            yield
-            return
-        delivery = _Delivery(self, database)
-        with suppress(PhantomError), delivery.session():  # notes when a missing database was still missing
-            pass
-        thread = threading.Thread(target=delivery.loop, name=f"phantomdb-on-change-{self.name}", daemon=True)
-        thread.start()
-        try:
-            yield
-        finally:
-            delivery.stop()
-            if thread is not threading.current_thread():
-                thread.join(STOP_S)
+    def unfinished(self, session: ProgramSession) -> str | None:
+        with session.changes(self.tables, timeout_s=0, consumer=self.name) as feed:
+            if any(batch.changes for batch in feed):
+                return f"{self.name} has not got all changes; the log phantomdb.app may say why"
+        return super().unfinished(session)
 
 
 class _Interrupted(Exception):
     """The delivery cannot go on from where it is, through no fault of the handler."""
 
 
-class _NotRun(Exception):
-    """The handler has returned its work undone. Each further call would do the same, so the delivery ends."""
+class Delivery(Worker):
+    kind = "handler"
 
-
-def _run(function: Callable[[Context, Change], object], change: Change, context: Context) -> None:
-    """Calls a handler. A decorator can hide the kind of a function, so only the result tells whether it has run."""
-    result = function(context, change)
-    if isinstance(result, Future):  # of an executor
-        result = result.result()
-    if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
-        if inspect.iscoroutine(result):
-            result.close()  # or Python would warn of it, too
-        raise _NotRun(type(result).__name__)
-
-
-class _Delivery:
     def __init__(self, handler: Handler, database: Database) -> None:
-        self._handler, self._database, self._store = handler, database, database.store
-        self._lock = int.from_bytes(blake2b(handler.name.encode(), digest_size=8).digest(), "big", signed=True)
-        self._term = self._store.term
+        super().__init__(handler, database)
+        self._handler = handler
         self._batches: ConsumerStream[Result] | None = None
-        self._absent_ts = 0  # the handler's database did not exist yet at this timestamp
-        self.is_stopped = threading.Event()
+        self._has_parked = True  # as far as the last look at the queue has shown
+        self._look_s = 0.0  # when the next one is due
 
     def stop(self) -> None:
         """Also ends the wait for a batch, which each test with a copy would else sit out."""
-        self.is_stopped.set()
+        super().stop()
         if (batches := self._batches) is not None:
             batches.close()
 
-    @property
-    def is_at_leader(self) -> bool:
-        return self._store.replica is None or self._store.term.leads
-
-    @property
-    def _is_over(self) -> bool:
-        """The lock ends with the term."""
-        return self.is_stopped.is_set() or self._term.is_over or self._store.term is not self._term
-
-    @contextmanager
-    def session(self) -> Iterator[ProgramSession]:
-        """Raises UndefinedDatabase; the consumer will then begin before its database."""
-        with self._database.session(self._handler.database) as session:
-            now = self._store.now()
-            if session.catalog.database(session.name) is None:
-                self._absent_ts = now
-                raise UndefinedDatabase(f'database "{session.name}" does not exist')
-            yield session
-
-    def prepare(self, session: ProgramSession, since: int) -> None:
-        """Creates the table of failures, and the consumer: at `since`, or with 0 now. Its tables need not exist yet."""
+    def define(self, session: ProgramSession, since: int) -> None:
+        """The consumer's tables need not exist yet."""
         if since := max(since, self._absent_ts):
             since = max(since, self._store.feed_start()[1])  # after a quiet time, the last commit soon is too old
-        if session.sql("SELECT to_regclass('on_change.failure')").scalar() is None:
-            session.sql(FAILURES)
+        self._handler.define(session, is_handler=True)
+        stored_changes.define_view(session)
         name, tables = self._handler.name, self._handler.tables
         create = partial(
             positions.create, session, name=name, tables=tables, subscribed=positions.subscribed_names(tables)
@@ -227,94 +149,133 @@ class _Delivery:
             session.run_statement(create)
         self._absent_ts = 0
 
-    def loop(self) -> None:
-        logged, began_s = (0, ""), time.monotonic()
-        while not self.is_stopped.is_set():
-            try:
-                if self.is_at_leader:
-                    self._term = self._store.term
-                    with self.session() as session:
-                        self._deliver_all(session)
-            except DatabaseClosed:
-                return
-            except _NotRun as error:
-                log.error(
-                    "the handler %s has stopped, and its changes are kept: it has returned a %s instead of running. It"
-                    " must be a plain function; it may call asyncio.run()",
-                    self._handler.name,
-                    error,
-                )
-                return
-            except Exception as error:  # noqa: BLE001 - the position stays, so nothing is lost while it tries again
-                level = logging.ERROR
-                if isinstance(error, UndefinedTable | UndefinedDatabase):
-                    level = logging.INFO if time.monotonic() < began_s + MIGRATION_S else logging.WARNING
-                if (level, str(error)) != logged and not self._is_over:
-                    logged = level, str(error)
-                    log.log(level, "the handler %s waits: %s", self._handler.name, str(error))
-            self.is_stopped.wait(POLL_S)
-
-    def _deliver_all(self, session: ProgramSession) -> None:
-        while not session.sql("SELECT pg_try_advisory_lock(?)", [self._lock]).scalar():
-            if self.is_stopped.wait(POLL_S) or self._is_over:
-                return
-        self.prepare(session, 0)
+    def serve(self, session: ProgramSession) -> None:
         name, tables = self._handler.name, self._handler.tables
         if others := session.run_statement(partial(positions.unfollow_others, session, name=name, tables=tables)):
             log.warning("the handler %s no longer follows %s, whose changes it now skips", name, ", ".join(others))
-        with session.changes(tables, consumer=name) as batches:
-            batches._form, self._batches = stored_rows, batches
-            while not self._is_over and not batches.is_closed:
-                if (batch := batches.next(POLL_S)) is None:
-                    continue
-                if not batch.changes or is_migration(session, batch.timestamp):
-                    batch.ack()
-                    continue
-                for count, change in enumerate(_described(session, batch), 1):
-                    self._deliver(session, change, batch if count == len(batch.changes) else None)
+        self._has_parked, self._look_s = True, 0.0
+        try:
+            if session.sql(ROWS_TIME, [name, stored_changes.ALL_ROWS]).scalar() is not None:
+                self._retry_all(session)
+            with session.changes(tables, consumer=name) as batches:
+                batches._form, self._batches = stored_rows, batches
+                while not self._is_over and not batches.is_closed:
+                    if (batch := batches.next(self._retry_due(session))) is not None:
+                        self._deliver_batch(session, batch)
+        except NotRun as error:
+            advice = "It must be a plain function; it may call asyncio.run()"
+            log.error("the handler %s has stopped, and its changes are kept: %s. %s", name, error, advice)
+            self.is_stopped.set()
 
-    def _deliver(self, session: ProgramSession, change: Change, ended: ConsumerBatch[Result] | None) -> None:
-        """Returns once the handler has committed, or its failure is recorded. `ended` is acknowledged with that."""
-        handler, attempts, pause_s = self._handler, 0, self._handler.pause_s
+    def _deliver_batch(self, session: ProgramSession, batch: ConsumerBatch[Result]) -> None:
+        if not batch.changes or is_migration(session, batch.timestamp):
+            batch.ack()
+            return
+        for count, (stored, change) in enumerate(zip(batch.changes, _described(session, batch), strict=True), 1):
+            if change.key is None:  # it concerns all rows, so it is a barrier
+                self._retry_all(session)
+            self._deliver(session, stored, change, batch if count == len(batch.changes) else None)
+
+    def _deliver(
+        self, session: ProgramSession, stored: RowChange, change: Change, ended: ConsumerBatch[Result] | None
+    ) -> None:
+        """Returns once the handler has committed, or the change is parked. `ended` is acknowledged with that."""
+        handler, failure, behind = self._handler, None, None
+        if self._is_over:
+            raise _Interrupted
+        if self._has_parked:
+            behind = session.sql(ROWS_TIME, [handler.name, stored_changes.row_key(change.table, stored)]).scalar()
+        if behind is None:
+            call = partial(self._call, session, change)
+            if (failure := self._attempt(session, ended, call, f"{change.table} {change.key}", 0)) is None:
+                return
+        key = stored_changes.row_key(change.table, stored)
+        row = handler.name, change.json.decode(), behind, key, stored_changes.packed_values(stored)
+
+        def park() -> None:
+            number = session.sql(PARK, row).scalar()
+            if failure is not None:
+                handler.record(session, number, key, failure)
+
+        self._store_surely(session, ended, park)
+        self._has_parked, self._look_s = True, 0.0
+        if change.key is None:
+            self._retry_all(session)
+
+    def _retry_due(self, session: ProgramSession) -> float:
+        """Retries the parked changes that are due, for a while. Returns the seconds until the next call."""
+        until_s = time.monotonic() + POLL_S
+        while (now_s := time.monotonic()) >= self._look_s and now_s < until_s and not self._is_over:
+            entries = self._handler.first(session, 1)
+            self._has_parked = bool(entries)
+            if (left_s := seconds_until(entries[0].run_at) if entries else POLL_S) > 0:
+                self._look_s = now_s + min(left_s, POLL_S)  # somebody may run a failed one again
+            else:
+                self._retry(session, entries[0])
+        return max(0.0, self._look_s - time.monotonic())
+
+    def _retry_all(self, session: ProgramSession) -> None:
+        while self._has_parked:
+            if self._is_over:
+                raise _Interrupted
+            left_s = self._retry_due(session)
+            self.is_stopped.wait(left_s if self._has_parked else 0)
+
+    def _retry(self, session: ProgramSession, entry: Entry) -> None:
+        def call() -> None:
+            if session.sql("DELETE FROM job.queue WHERE id = ?", [entry.id]).row_count:
+                fields, values = msgspec.json.decode(entry.arguments), stored_changes.unpacked_values(entry.row_values)
+                place, is_rewrite = (int(fields["timestamp"]), fields["table"]), "is_rewrite" in fields
+                self._call(session, Change(*place, *values, entry.arguments.encode(), is_rewrite=is_rewrite))
+
+        if (failure := self._attempt(session, None, call, f"the job {entry.id}", entry.attempts)) is not None:
+            self._store_surely(session, None, partial(self._handler.record, session, entry.id, entry.row_key, failure))
+
+    def _call(self, session: ProgramSession, change: Change) -> None:
+        call_with_context(session, lambda context: require_run(self._handler.function(context, change)), may_write=True)
+
+    def _attempt(
+        self,
+        session: ProgramSession,
+        ended: ConsumerBatch[Result] | None,
+        call: Callable[[], None],
+        what: str,
+        attempts: int,
+    ) -> Failure | None:
+        try:
+            self._commit(session, ended, call)
+        except (_Interrupted, NotRun, DatabaseClosed):
+            raise
+        except (Exception, SystemExit) as error:  # noqa: BLE001 - whatever the program's code raises
+            return self._handler.failure(f"the handler {self._handler.name} for {what}", attempts, error)
+        return None
+
+    def _store_surely(
+        self, session: ProgramSession, ended: ConsumerBatch[Result] | None, work: Callable[[], None]
+    ) -> None:
+        """Waits out a full disk and the like: a new start would deliver the commit's earlier changes again."""
         while not self._is_over:
             try:
-                self._commit(session, ended, partial(_run, handler.function, change))
-                return
-            except (_Interrupted, _NotRun, DatabaseClosed):
-                raise
-            except (Exception, SystemExit) as error:  # whatever the program's code raises
-                is_passing = isinstance(error, PhantomError) and error.retry  # such as a full disk or a lost group
-                is_passing &= not isinstance(error, ConnectionLost | Overloaded | TransactionLost)  # of other servers
-                attempts += not is_passing
-                log.warning(
-                    "the handler %s has failed for %s %s", handler.name, change.table, change.key, exc_info=True
-                )
-                text = "".join(traceback.format_exception(error)).replace("\0", "").encode(errors="replace").decode()
-            if attempts > handler.retries and not self._is_over:
-                row = handler.name, attempts, text, change.json.decode()
-                insert = (
-                    "INSERT INTO on_change.failure (consumer, attempts, error, change) VALUES (?, ?, ?, ?::text::json)"
-                )
-                self._commit(session, ended, lambda context: context.sql(insert, row))  # noqa: B023
-                return
-            self.is_stopped.wait(max(pause_s, POLL_S) if is_passing else pause_s)
-            pause_s = min(2 * pause_s, PAUSE_S_MAX)
+                return self._commit(session, ended, work)
+            except PhantomError as error:
+                if not is_passing(error):
+                    raise
+                self._report(error)
+            self.is_stopped.wait(POLL_S)
         raise _Interrupted
 
-    def _commit(
-        self, session: ProgramSession, ended: ConsumerBatch[Result] | None, function: Callable[[Context], object]
-    ) -> None:
-        def work() -> None:
+    def _commit(self, session: ProgramSession, ended: ConsumerBatch[Result] | None, work: Callable[[], None]) -> None:
+        def acknowledged() -> None:
             try:
                 if ended is not None:
                     ended.ack()
             except QueryError as error:  # somebody has moved or dropped the consumer
                 raise _Interrupted(str(error)) from None
-            call_with_context(session, function, may_write=True)
+            work()
 
         settings = session.settings.snapshot()
         try:
-            run_until_committed(session, work, self._handler.function)
+            run_until_committed(session, acknowledged, self._handler.function)
         finally:
             session.settings.restore(settings)  # the role or the tenant of one change must not serve the next
 

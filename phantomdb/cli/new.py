@@ -71,7 +71,7 @@ def phantomdb_seed():
 def test_the_last_one_is_sold_once_and_confirmed(phantomdb_db):
     assert phantomdb_db.graphql(BUY).data == {"buy": {"product": {"name": "tea", "stock": 0}}}
     assert phantomdb_db.graphql(BUY).errors[0]["extensions"]["code"] == "sold_out"
-    app.wait_for_handlers(phantomdb_db)
+    app.wait_until_idle(phantomdb_db)
     assert phantomdb_db.sql("SELECT is_confirmed FROM purchase").fetchall() == [(True,)]
 ''',
     ".gitignore": "/data/\n__pycache__/\n",

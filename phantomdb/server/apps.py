@@ -7,8 +7,9 @@ import logging
 import os
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
+from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 FAILOVER_ERRORS = NotLeader, CommitUnknown, GroupUnavailable, RetryableConflict
 NOT_STARTED = "the lifespan of the App's routes has failed to start; the log says where"
 RETRY_S = 0.05  # between two attempts to prepare the App, while the cluster has no leader
+CatchUp = Callable[[], object]  # returns once a node can run a statement, and has all earlier commits
 log = logging.getLogger("phantomdb.app")
 
 
@@ -36,7 +38,7 @@ class ServedApp(Application, Protocol):
     routes: ASGIApp | None
 
     def prepare(self, database: Database) -> None: ...
-    def running(self, database: Database) -> AbstractContextManager[None]: ...
+    def running(self, database: Database, catch_up: CatchUp | None = None) -> AbstractContextManager[None]: ...
 
 
 @contextmanager
@@ -68,7 +70,7 @@ def started_app(app: ServedApp, host: DatabaseHost, database: Database) -> Itera
         try:
             prepare()
             if not is_stopped.is_set():
-                with app.running(database):
+                with app.running(database, partial(member.require, is_taken=True)):
                     is_stopped.wait()
         except BaseException as error:  # noqa: BLE001 - else the node would hold its clients back for ever
             if not is_stopped.is_set():

@@ -286,7 +286,7 @@ def watching(app: phantomdb.App) -> list[Change]:
 def test_a_handler_gets_the_changes_around_migrations_but_not_theirs_however_late(project: Project) -> None:
     changes = watching(app := project.app())
     with project.open(app=app, retention_s=0) as db:
-        app.wait_for_handlers(db)
+        app.wait_until_idle(db)
     assert not changes
     with project.open(app=None) as db:
         for number, step in enumerate(
@@ -298,7 +298,7 @@ def test_a_handler_gets_the_changes_around_migrations_but_not_theirs_however_lat
         db.compact()
     changes = watching(app := project.write("5.sql", "DELETE FROM item").app())
     with project.open(app=app) as db:
-        app.wait_for_handlers(db)
+        app.wait_until_idle(db)
     assert [change.new["name"] for change in changes] == ["before 2", "before 3", "before 4", "after"]
 
 
@@ -308,7 +308,7 @@ def test_a_new_handler_gets_what_others_write_after_the_backfill(project: Projec
     )
     changes = watching(app := project.write("2.sql", "UPDATE item SET name = 'filled'").write("3.py", other).app())
     app.start(db)
-    app.wait_for_handlers(db)
+    app.wait_until_idle(db)
     assert [change.new["name"] for change in changes] == ["meanwhile"]
 
 
@@ -329,7 +329,7 @@ def test_a_rewrite_outside_of_migrations_is_marked(statement: str, is_rewrite: b
             CREATE TABLE item (id int PRIMARY KEY, price numeric(8, 2), state state);
             INSERT INTO item VALUES (1, 10, 'new'); CREATE TABLE other AS TABLE item""")
         db.sql(statement)
-        app.wait_for_handlers(db)
+        app.wait_until_idle(db)
     first, *later = changes
     assert not first.is_rewrite and {change.is_rewrite for change in later} == {is_rewrite}
     assert ("is_rewrite" in json.loads(later[-1].json)) == is_rewrite
@@ -345,8 +345,8 @@ def test_waiting_for_handlers_covers_their_own_changes_and_names_one_that_fails(
 
     app.start(db)
     db.sql("INSERT INTO item (name) VALUES ('20')")
-    app.wait_for_handlers(db, 60)
+    app.wait_until_idle(db, 60)
     assert db.sql("SELECT count(*) FROM item").scalar() == 22
     db.sql("INSERT INTO item (name) VALUES ('no number')")
     with pytest.raises(TimeoutError, match="count_down"):
-        app.wait_for_handlers(db, 0.05)
+        app.wait_until_idle(db, 0.05)

@@ -6,6 +6,8 @@ import hmac
 import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from decimal import Decimal
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
@@ -14,13 +16,22 @@ import pytest
 
 import phantomdb
 from phantomdb import Change, Context, errors
-from phantomdb.app import delivery
+from phantomdb.app import stored_changes
+from phantomdb.app.jobs import worker
 from tests.support.pages import blocks
 from tests.support.paths import ROOT
-from tests.support.waiting import until
+from tests.support.waiting import PATIENCE_S, until
 
 pytestmark = pytest.mark.slow
 SCHEMA = "CREATE TABLE item (id int PRIMARY KEY, name text); CREATE TABLE seen (n serial PRIMARY KEY, name text)"
+FAILURES_0_4_0 = """CREATE SCHEMA on_change;
+    CREATE TABLE on_change.failure (consumer text NOT NULL, failed_at timestamptz NOT NULL DEFAULT now(),
+        attempts integer NOT NULL, error text NOT NULL, change json NOT NULL);
+    ALTER TABLE on_change.failure ENABLE ROW LEVEL SECURITY"""
+PARKED = (
+    "970193a26964a57072696365a46461797391920220939202209104980500c0c0c0c2c0a9696e743472616e67659107c09307"
+    "d601322e3530a55b312c3329"
+)
 
 
 def copying(**options: Any) -> tuple[phantomdb.App, list[Change]]:
@@ -77,8 +88,9 @@ def test_a_failing_handler_is_retried_and_then_its_change_is_recorded() -> None:
         db.sql(SCHEMA)
         for key, name in enumerate(["a!!", "b!!!", "c"]):
             db.sql("INSERT INTO item VALUES (?, ?)", [key, name])
-        assert seen(db, 2) == ["a!!", "c"]
-        assert [change.key for change in calls] == [(0,)] * 3 + [(1,)] * 3 + [(2,)]
+        app.wait_until_idle(db, PATIENCE_S)
+        assert sorted(seen(db, 2)) == ["a!!", "c"]
+        assert sorted(change.key for change in calls) == [(0,)] * 3 + [(1,)] * 3 + [(2,)]
         ((consumer, attempts, error, change),) = db.sql(
             "SELECT consumer, attempts, error, change FROM on_change.failure"
         )
@@ -86,6 +98,66 @@ def test_a_failing_handler_is_retried_and_then_its_change_is_recorded() -> None:
         assert error.endswith("ValueError: not now, b!!!\n")
         with db.session(role="writer") as writer:
             assert not writer.sql("SELECT * FROM on_change.failure").fetchall()
+        db.sql("UPDATE job.queue SET failed_at = NULL")
+        assert seen(db, 3)[-1] == "b!!!" and calls[-1].json == next(one.json for one in calls if one.key == (1,))
+
+
+def test_a_bad_change_holds_up_only_its_row_also_after_a_restart(tmp_path: Path) -> None:
+    app, _ = copying(pause_s=3600)
+    with phantomdb.open(tmp_path, app=app) as db:
+        db.sql(f"{SCHEMA}; INSERT INTO item VALUES (1, 'a!'), (2, 'b')")
+        db.sql("UPDATE item SET name = 'c!' WHERE id = 1")
+        db.sql("UPDATE item SET name = 'd' WHERE id = 2")
+        assert seen(db, 2) == ["b", "d"]
+    with phantomdb.open(tmp_path, app=app) as db:
+        db.sql("UPDATE item SET name = 'e' || id")
+        assert seen(db, 3) == ["b", "d", "e2"]
+        db.sql("TRUNCATE item")
+        db.sql("INSERT INTO item VALUES (3, 'f')")
+        app.wait_until_idle(db, PATIENCE_S, skip=timedelta())
+        assert seen(db, 8) == ["b", "d", "e2", "a!", "c!", "e1", "gone", "f"]
+
+
+def test_a_truncation_that_fails_holds_up_all_later_changes_also_after_a_restart(tmp_path: Path) -> None:
+    app, keys = phantomdb.App(), []
+
+    @app.on_change("item", pause_s=3600)
+    def handle(_context: Context, change: Change) -> None:
+        keys.append(change.key)
+        assert len(keys) > 1
+
+    with phantomdb.open(tmp_path, app=app) as db:
+        db.sql(SCHEMA)
+        db.sql("TRUNCATE item")
+        db.sql("INSERT INTO item VALUES (1, 'a')")
+        until(lambda: db.sql("SELECT count(*) FROM job.queue").scalar())
+    with phantomdb.open(tmp_path, app=app) as db:
+        app.wait_until_idle(db, PATIENCE_S, skip=timedelta())
+    assert keys == [None, None, (1,)]
+
+
+def test_a_change_that_was_parked_in_format_1_is_read() -> None:
+    key, old, new = stored_changes.unpacked_values(bytes.fromhex(PARKED))
+    assert (key, old, new) == ((7,), None, {"id": 7, "price": Decimal("2.50"), "days": phantomdb.Range(1, 3)})
+
+
+@pytest.mark.parametrize("dependent", ["", "CREATE VIEW mine AS TABLE on_change.failure"])
+def test_the_failures_of_0_4_0_are_taken_over(tmp_path: Path, dependent: str) -> None:
+    insert = "INSERT INTO on_change.failure (consumer, attempts, error, change) VALUES (?, 9, 'no', ?)"
+    change = {"timestamp": "5", "table": "item", "key": [1], "old": None, "new": {"id": 1, "name": "a"}}
+    with phantomdb.open(tmp_path) as db:
+        db.sql(f"{SCHEMA}; {FAILURES_0_4_0}; {dependent}")
+        db.sql(insert, ["removed", change])
+        before = db.sql("TABLE on_change.failure").fetchall()
+    app, calls = copying(retries=0)
+    with phantomdb.open(tmp_path, app=app) as db:
+        assert db.sql("TABLE on_change.failure").fetchall() == before
+        assert bool(db.sql("SELECT to_regclass('on_change.old_failure')").scalar()) == bool(dependent)
+        assert db.sql("DELETE FROM on_change.failure WHERE consumer = 'removed'").row_count == 1
+        db.sql(insert, ["copy_name", change])  # as a leader of 0.4.0 does during an upgrade
+        assert db.sql("UPDATE job.queue SET failed_at = NULL WHERE failed_at IS NOT NULL").row_count == 1
+        app.wait_until_idle(db, PATIENCE_S)
+        assert "only the JSON" in db.sql("SELECT error FROM on_change.failure").scalar() and not calls
 
 
 def test_an_error_of_the_database_that_passes_uses_up_no_retry() -> None:
@@ -216,7 +288,7 @@ def test_a_handler_that_returns_a_future_fails_with_it() -> None:
 def test_a_handler_says_that_its_table_is_missing_or_a_partition(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(delivery, "MIGRATION_S", 0)
+    monkeypatch.setattr(worker, "MIGRATION_S", 0)
     with phantomdb.open(":memory:", app=copying()[0]) as db:
         until(lambda: '"item" does not exist' in caplog.text)
         db.sql("CREATE TABLE whole (id int) PARTITION BY LIST (id); CREATE TABLE item PARTITION OF whole DEFAULT")

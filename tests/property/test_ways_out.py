@@ -65,8 +65,16 @@ WAIT_S = 30
 @pytest.fixture(scope="module")
 def site() -> Iterator[SimpleNamespace]:
     """One database with an App, and its clients."""
-    app, handled, passed = phantomdb.App(), queue.Queue(), []
-    app.on_change(*TABLES.values())(lambda context, change: handled.put(change))
+    app, handled, passed, firsts = phantomdb.App(), queue.Queue(), [], {}
+
+    @app.on_change(*TABLES.values(), pause_s=0)
+    def handle(_context: phantomdb.Context, change: phantomdb.Change) -> None:
+        """Takes a change only from its retry, and only if that equals the first attempt's."""
+        first = firsts.setdefault((change.timestamp, change.table, change.key), change)
+        if first is change:
+            raise ValueError
+        handled.put(change if (repr(first), first.json) == (repr(change), change.json) else (first, change))
+
     with served(PREPARATION) as http, socket.create_server(("127.0.0.1", 0)) as listener:
         db = http.service.database
         for name, table in TABLES.items():

@@ -31,8 +31,8 @@ class SessionPool:
     """Any thread may call any method. A session has taken its role and its stored settings from the catalog, so it is
     lent only while that catalog is the newest."""
 
-    def __init__(self, database: Database) -> None:
-        self._database, self._catalogs = database, database.queries.tables.catalogs
+    def __init__(self, database: Database, kind: type[PooledSession] = PooledSession) -> None:
+        self._database, self._catalogs, self._kind = database, database.queries.tables.catalogs, kind
         self._idle: Bounded[tuple[str, str, AnyRole, bool], tuple[int, Idle]] = Bounded(LOGINS_MAX)
 
     def lend(self, database: str, caller: Caller, protocol: str, address: str | None) -> tuple[PooledSession, Idle]:
@@ -46,7 +46,7 @@ class SessionPool:
         try:
             session = idle.pop()
         except IndexError:
-            session = PooledSession(self._database, database, caller.name, role_named(caller.role))
+            session = self._kind(self._database, database, caller.name, role_named(caller.role))
             session.start(claims)
         else:
             if claims is not None:

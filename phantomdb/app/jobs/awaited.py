@@ -1,0 +1,111 @@
+"""What async jobs need: one event loop for all, so that they can share clients and locks, and a session to await."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections.abc import AsyncIterator, Callable, Coroutine
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar
+
+from phantomdb.core.errors import TransactionClosed
+from phantomdb.core.methods import QueryMethods
+from phantomdb.core.support.signatures import like
+
+if TYPE_CHECKING:
+    from phantomdb.core.frontends.responses import GraphqlResponse
+    from phantomdb.core.query.result import Result
+    from phantomdb.core.query.sessions.methods import ProgramSession
+    from phantomdb.core.storage.transactions import Isolation
+
+P = ParamSpec("P")
+T = TypeVar("T")
+CANCEL_S = 1.0  # how long the end waits for cancelled jobs
+
+
+class AsyncSession:
+    """The admin's session for one async job (docs/guides/jobs.md). Its calls run one after the other in a thread, so
+    the event loop never waits for the database."""
+
+    def __init__(self, session: ProgramSession) -> None:
+        self._session, self._is_open = session, True
+        self._thread: ThreadPoolExecutor | None = None  # from the first call on
+
+    async def call(
+        self, function: Callable[Concatenate[ProgramSession, P], T], /, *arguments: P.args, **named: P.kwargs
+    ) -> T:
+        """Awaits `function(session, ...)` in the thread, with the blocking session: for run(), collections, keys and
+        all else. Cancelling it ends its running statement."""
+        if not self._is_open:
+            raise TransactionClosed("the session of a job ends when the job returns")
+        self._thread = self._thread or ThreadPoolExecutor(1, "phantomdb-job-session")
+        future = self._thread.submit(function, self._session, *arguments, **named)
+        try:
+            return await asyncio.wrap_future(future)
+        except asyncio.CancelledError:
+            if future.running():
+                self._session.interrupt()
+            raise
+
+    @like(QueryMethods.sql)
+    async def sql(self, /, *arguments: Any, **named: Any) -> Result:
+        return await self.call(QueryMethods.sql, *arguments, **named)
+
+    @like(QueryMethods.executemany)
+    async def executemany(self, /, *arguments: Any, **named: Any) -> Result:
+        return await self.call(QueryMethods.executemany, *arguments, **named)
+
+    @like(QueryMethods.graphql)
+    async def graphql(self, /, *arguments: Any, **named: Any) -> GraphqlResponse:
+        return await self.call(QueryMethods.graphql, *arguments, **named)
+
+    @asynccontextmanager
+    async def transaction(self, *, isolation: Isolation = "serializable") -> AsyncIterator[Self]:
+        """A block whose calls of this session commit together. Its end may raise RetryableConflict."""
+        transaction = await self.call(lambda session: session.transaction(isolation=isolation))
+        try:
+            yield self
+            await self.call(lambda _: transaction.commit())
+        finally:
+            if transaction.is_open:
+                await self.call(lambda _: transaction.rollback())
+
+    async def _end(self, give_back: Callable[[], T]) -> T:
+        """Calls `give_back` after all earlier calls."""
+        self._is_open = False
+        if self._thread is None:
+            return give_back()
+        future = self._thread.submit(give_back)
+        self._thread.shutdown(wait=False)
+        return await asyncio.shield(asyncio.wrap_future(future))
+
+
+class EventLoop:
+    """Runs in a thread for the time of a `with` block, whose end cancels the tasks."""
+
+    def __init__(self) -> None:
+        self._tasks: set[asyncio.Task[None]] = set()  # the loop itself holds them only weakly
+        self._loop, self._is_ended = asyncio.new_event_loop(), asyncio.Event()
+        self._thread = threading.Thread(target=self._run, name="phantomdb-async-jobs", daemon=True)
+
+    def __enter__(self) -> Self:
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._loop.call_soon_threadsafe(self._is_ended.set)
+        self._thread.join(CANCEL_S)
+
+    def start(self, function: Callable[[], Coroutine[object, None, None]]) -> None:
+        """Makes a task of the function. Any thread may call this."""
+
+        def create() -> None:
+            self._tasks.add(task := self._loop.create_task(function()))
+            task.add_done_callback(self._tasks.discard)
+
+        self._loop.call_soon_threadsafe(create)
+
+    def _run(self) -> None:
+        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+            runner.run(self._is_ended.wait())
