@@ -4,6 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import phantomdb
 from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.server.backups import schedule
 from tests.support.server.console import click
@@ -54,3 +55,29 @@ def test_backups_that_were_moved_away_are_a_failure_until_the_next_base(browser,
     until(lambda: not client.get("/backups").json()["is_base_running"])
     client.post("/backups")
     browser.shows("had every commit")
+
+
+def test_a_failed_job_shows_its_error_and_is_run_again_or_deleted(browser, client):
+    app, database, calls = phantomdb.App(), client.service.database, []
+
+    @app.job(retries=0, concurrency=1, name="it's <b>")
+    def mail(db, to: str):
+        calls.append(to)
+        if calls.count(to) == 1:
+            raise ValueError(f"no mailbox of {to}")
+
+    browser.open("/#/server/jobs")
+    browser.shows("There are none")
+    app.start(database)
+    for to in "ada", "bob", "cyd", "dan":
+        app.enqueue(database, mail, to=to)
+    browser.shows("it's <b>", "ValueError: no mailbox of dan", '{"to":"ada"}')
+    click(browser, "Run again", "tr:has([aria-label='Delete 1'])")
+    until(lambda: len(calls) == 5)
+    click(browser, "Delete", "tr:has([aria-label='Delete 2'])")
+    click(browser, "Delete it")
+    browser.shows("Deleted")
+    click(browser, "Run all again")
+    click(browser, "Run them")
+    until(lambda: not database.sql("SELECT count(*) FROM job.queue").scalar())
+    assert calls[4:] == ["ada", "cyd", "dan"] and not browser.problems()

@@ -2,11 +2,13 @@
 // tables.
 //
 //     #/server/activity    #/server/statements    #/server/functions    #/server/roles    #/server/access: access.js
+//     #/server/jobs: jobs.js
 
 import {access, accessAddress} from "./access.js"
 import {pageRoute, request, runSql} from "./api.js"
 import {fullName} from "./catalog.js"
 import {announce, button, confirmed, dialog, element} from "./dom.js"
+import {jobs} from "./jobs.js"
 import {Polling} from "./polling.js"
 import {titledTable} from "./tables.js"
 
@@ -84,6 +86,8 @@ const SECTIONS = {
             "Nothing runs, and no program is connected.")
     }},
 
+    jobs: {label: "Jobs", isLive: true, read: (act, _subject, catalog) => jobs(catalog, rowsIn, act)},
+
     statements: {label: "Statements", async read(act) {
         const rows = await rowsOf(`query, sum(calls)::float8, sum(errors)::float8, sum(total_exec_time),
             max(max_exec_time), sum(rows)::float8 FROM pg_stat_statements WHERE query NOT LIKE '% AS console,%'
@@ -143,7 +147,7 @@ export class ServerPage {
         const section = Object.hasOwn(SECTIONS, name) ? SECTIONS[name] : SECTIONS.activity
         const content = element("div", {class: "structure", tabindex: 0, role: "region", "aria-label": "Figures"})
         this.polling = new Polling({content, everyMs: section.isLive && AGAIN_MS,
-            read: () => section.read((text, done) => this.#act(text, done), subject, catalog),
+            read: () => section.read((...parts) => this.#act(...parts), subject, catalog),
             fill: parts => {
                 const focused = content.contains(document.activeElement) && document.activeElement.ariaLabel
                 content.replaceChildren(...parts.flat())
@@ -159,10 +163,10 @@ export class ServerPage {
 
     leave() { this.polling.end() }
 
-    async #act(text, done) {
+    async #act(text, done, options) {
         try {
-            const {rows} = await runSql(text)
-            announce(rows[0][0] === false ? "That session has ended already" : done)
+            const {rows} = await runSql(text, options)
+            announce(rows[0]?.[0] === false ? "That session has ended already" : done)
         } catch (error) {
             announce(error.message, true)
         }
