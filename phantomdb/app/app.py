@@ -272,7 +272,7 @@ class App:
     ) -> R:
         """Context.enqueue() for the admin's database, session or transaction, also one of connect(). Returns the result
         of an INSERT with the job's id; in asyncio, await it. Raises InvalidArgument."""
-        if not callable(job) or job not in self._jobs:
+        if job not in self._jobs:
             raise InvalidArgument(f"enqueue() takes a function whose top decorator is this App's job(), not {job!r}")
         return self._jobs[job].enqueue(database, arguments, delay)
 

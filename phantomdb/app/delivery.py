@@ -218,15 +218,16 @@ class Delivery(Worker):
         while self._has_parked:
             if self._is_over:
                 raise _Interrupted
-            left_s = self._retry_due(session)
-            self.is_stopped.wait(left_s if self._has_parked else 0)
+            self.is_stopped.wait(self._look_s - time.monotonic())
+            self._retry_due(session)
 
     def _retry(self, session: ProgramSession, entry: Entry) -> None:
         def call() -> None:
             if session.sql("DELETE FROM job.queue WHERE id = ?", [entry.id]).row_count:
-                fields, values = msgspec.json.decode(entry.arguments), stored_changes.unpacked_values(entry.row_values)
-                place, is_rewrite = (int(fields["timestamp"]), fields["table"]), "is_rewrite" in fields
-                self._call(session, Change(*place, *values, entry.arguments.encode(), is_rewrite=is_rewrite))
+                key, old, new = stored_changes.unpacked_values(entry.row_values)
+                fields = msgspec.json.decode(text := entry.arguments.encode())
+                timestamp, table, is_rewrite = int(fields["timestamp"]), fields["table"], "is_rewrite" in fields
+                self._call(session, Change(timestamp, table, key, old, new, text, is_rewrite=is_rewrite))
 
         if (failure := self._attempt(session, None, call, f"the job {entry.id}", entry.attempts)) is not None:
             self._store_surely(session, None, partial(self._handler.record, session, entry.id, entry.row_key, failure))

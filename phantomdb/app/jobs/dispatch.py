@@ -95,9 +95,7 @@ class Dispatcher(Worker):
                     self._report(error)  # it keeps the lock, since its jobs are still running
                     self.is_stopped.wait(POLL_S)
                     continue
-                while not self._is_over and (left_s := seconds_until(due)) > 0:
-                    if self._bell.wait(min(left_s, POLL_S)) or self._runners:
-                        break
+                self._wait(due)
         finally:
             session.engine.live.forget(self)
             with self._mutex:
@@ -108,6 +106,11 @@ class Dispatcher(Worker):
             self._settle(session)
             if self._runners:
                 self._bell.wait(POLL_S)
+
+    def _wait(self, due: datetime) -> None:
+        while not self._is_over and (left_s := seconds_until(due)) > 0:
+            if self._bell.wait(min(left_s, POLL_S)) or self._runners:
+                return
 
     def _look(self, session: ProgramSession) -> datetime:
         """Returns when the next look is due, unless the bell rings."""

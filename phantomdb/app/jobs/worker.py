@@ -106,15 +106,13 @@ class Worker:
         return self.is_stopped.is_set() or self._term.is_over or self._store.term is not self._term
 
     def _take_lock(self, session: ProgramSession) -> bool:
-        while not self._is_over:
+        while True:
             is_granted = session.sql("SELECT pg_try_advisory_lock(?)", [self._lock]).scalar()
             if self._is_over:  # the statement may have outlasted an election
-                break
+                return False
             self._had_lock = bool(is_granted)
-            if is_granted:
-                return True
-            self.is_stopped.wait(POLL_S)
-        return False
+            if is_granted or self.is_stopped.wait(POLL_S):
+                return self._had_lock
 
     def _new_session(self) -> ProgramSession:
         return self._database.session(self.queue.database)
