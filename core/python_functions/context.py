@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar, cast
 
 import msgspec
 
@@ -23,6 +23,7 @@ from phantomdb.core.support.savepoints import SavepointGuard
 if TYPE_CHECKING:
     from datetime import timedelta
 
+    from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.session import Session
 
 T = TypeVar("T")
@@ -126,7 +127,7 @@ class Context(QueryMethods):
         if (app := self.session.engine.app) is None:
             raise InvalidArgument("enqueue() needs a database with an App")
         with self.as_admin():
-            return int(app.enqueue(self, job, delay=delay, **arguments).scalar())
+            return int(cast("Result", app.enqueue(self, job, delay=delay, **arguments)).scalar())
 
     def _open(self) -> Session:
         if not self._is_open:

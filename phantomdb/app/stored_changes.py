@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
@@ -20,6 +20,7 @@ from phantomdb.protocol.values import packed, unpacked
 if TYPE_CHECKING:
     from phantomdb.core.python_functions.context import Row
     from phantomdb.core.query.sessions.methods import ProgramSession
+    from phantomdb.core.query.sessions.program_transactions import SessionTransaction
 
 FORMAT = 1
 ALL_ROWS = b""  # the row_key of TRUNCATE and the like
@@ -37,7 +38,7 @@ log = logging.getLogger("phantomdb.app")
 
 
 def define_view(session: ProgramSession) -> None:
-    def define(transaction: Any) -> None:
+    def define(transaction: SessionTransaction) -> None:
         kind = session.sql("SELECT relkind FROM pg_class WHERE oid = to_regclass('on_change.failure')").scalar()
         if kind == "r":
             session.sql(TAKE_OVER)
@@ -73,7 +74,7 @@ def unpacked_values(data: bytes | None) -> tuple[tuple[object, ...] | None, Row 
     match unpacked(data):
         case [int(number), names, types_of_key, types, key, old, new] if number == FORMAT:
             rows = [_in_python(row, types) for row in (old, new)]
-            old, new = (row and dict(zip(names, row, strict=True)) for row in rows)
+            old, new = (None if row is None else dict(zip(names, row, strict=True)) for row in rows)
             return _in_python(key, types_of_key), old, new
     raise CorruptionError("this release cannot read the row_values of the change")
 
@@ -82,7 +83,7 @@ def _portable(change: RowChange) -> RowChange:
     return converted(RowBatch(0, (change,)), document_rows).changes[0]
 
 
-def _in_python(values: list[Any] | None, types: list[Any]) -> Any:
+def _in_python(values: list[object] | None, types: list[list[object]]) -> tuple[object, ...] | None:
     if values is None:
         return None
     convert = python_rows_of_documents(list(map(type_of_wire, types)))

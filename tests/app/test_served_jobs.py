@@ -13,7 +13,6 @@ import pytest
 
 import phantomdb
 from phantomdb.client.cluster import ask, nodes_at
-from tests.app.test_releases import column, url_of
 from tests.support.cluster.servers import Server, are_equal, eventually, spread, status
 from tests.support.waiting import PATIENCE_S
 
@@ -80,6 +79,10 @@ def book(server: Server, number: int) -> None:
     assert answer.json() == {"data": {"book": True}}
 
 
+def column(db: Any, query: str) -> list[Any]:
+    return [value for (value,) in db.sql(query)]
+
+
 def starts() -> list[tuple[int, int]]:
     """The number and the process of each."""
     return sorted((int(path.name.split("-")[1]), int(path.name.split("-")[2])) for path in Path().glob("started-*"))
@@ -124,7 +127,7 @@ def test_a_cluster_keeps_limits_and_ticks_through_an_election_a_kill_and_a_relea
     eventually(lambda: are_equal(first, 3))
     if is_sharded:
         spread(first)
-    with phantomdb.connect(url_of(nodes)) as db:
+    with phantomdb.connect("phantomdb://" + ",".join(node.address for node in nodes)) as db:
         db.sql(AUDIT)
         for number in range(6):
             book(nodes[number % 3], number)

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import AsyncIterator, Callable, Coroutine
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Mapping
+from concurrent.futures import Future
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar
+from functools import partial
+from queue import SimpleQueue
+from typing import TYPE_CHECKING, Concatenate, ParamSpec, Self, TypeVar
 
 from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.methods import QueryMethods
@@ -15,6 +17,7 @@ from phantomdb.core.support.signatures import like
 
 if TYPE_CHECKING:
     from phantomdb.core.frontends.responses import GraphqlResponse
+    from phantomdb.core.python_functions.context import Parameters
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.methods import ProgramSession
     from phantomdb.core.storage.transactions import Isolation
@@ -24,13 +27,41 @@ T = TypeVar("T")
 CANCEL_S = 1.0  # how long the end waits for cancelled jobs
 
 
+class _SerialThread:
+    """A daemon. A ThreadPoolExecutor refuses calls once Python begins to exit, and so would fail jobs."""
+
+    def __init__(self) -> None:
+        self._calls: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        threading.Thread(target=self._run, name="phantomdb-job-session", daemon=True).start()
+
+    def submit(self, function: Callable[[], T]) -> Future[T]:
+        future: Future[T] = Future()
+
+        def call() -> None:
+            if future.set_running_or_notify_cancel():
+                try:
+                    future.set_result(function())
+                except BaseException as error:  # noqa: BLE001 - the caller gets it
+                    future.set_exception(error)
+
+        self._calls.put(call)
+        return future
+
+    def end(self) -> None:
+        self._calls.put(None)
+
+    def _run(self) -> None:
+        while (call := self._calls.get()) is not None:
+            call()
+
+
 class AsyncSession:
     """The admin's session for one async job (docs/guides/jobs.md). Its calls run one after the other in a thread, so
     the event loop never waits for the database."""
 
     def __init__(self, session: ProgramSession) -> None:
         self._session, self._is_open = session, True
-        self._thread: ThreadPoolExecutor | None = None  # from the first call on
+        self._thread: _SerialThread | None = None  # from the first call on
 
     async def call(
         self, function: Callable[Concatenate[ProgramSession, P], T], /, *arguments: P.args, **named: P.kwargs
@@ -39,8 +70,8 @@ class AsyncSession:
         all else. Cancelling it ends its running statement."""
         if not self._is_open:
             raise TransactionClosed("the session of a job ends when the job returns")
-        self._thread = self._thread or ThreadPoolExecutor(1, "phantomdb-job-session")
-        future = self._thread.submit(function, self._session, *arguments, **named)
+        self._thread = self._thread or _SerialThread()
+        future = self._thread.submit(partial(function, self._session, *arguments, **named))
         try:
             return await asyncio.wrap_future(future)
         except asyncio.CancelledError:
@@ -49,16 +80,18 @@ class AsyncSession:
             raise
 
     @like(QueryMethods.sql)
-    async def sql(self, /, *arguments: Any, **named: Any) -> Result:
-        return await self.call(QueryMethods.sql, *arguments, **named)
+    async def sql(self, text: str, parameters: Parameters) -> Result:
+        return await self.call(QueryMethods.sql, text, parameters)
 
     @like(QueryMethods.executemany)
-    async def executemany(self, /, *arguments: Any, **named: Any) -> Result:
-        return await self.call(QueryMethods.executemany, *arguments, **named)
+    async def executemany(self, text: str, rows: Iterable[Parameters]) -> Result:
+        return await self.call(QueryMethods.executemany, text, rows)
 
     @like(QueryMethods.graphql)
-    async def graphql(self, /, *arguments: Any, **named: Any) -> GraphqlResponse:
-        return await self.call(QueryMethods.graphql, *arguments, **named)
+    async def graphql(
+        self, text: str, variables: Mapping[str, object] | None, operation_name: str | None
+    ) -> GraphqlResponse:
+        return await self.call(QueryMethods.graphql, text, variables, operation_name)
 
     @asynccontextmanager
     async def transaction(self, *, isolation: Isolation = "serializable") -> AsyncIterator[Self]:
@@ -77,7 +110,7 @@ class AsyncSession:
         if self._thread is None:
             return give_back()
         future = self._thread.submit(give_back)
-        self._thread.shutdown(wait=False)
+        self._thread.end()
         return await asyncio.shield(asyncio.wrap_future(future))
 
 

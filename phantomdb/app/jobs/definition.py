@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import cached_property
-from typing import Annotated, Any, NewType, NotRequired, TypeVar, cast
+from typing import Annotated, NewType, NotRequired, TypeVar, cast
 
 import typing_extensions
 from pydantic import ConfigDict, PydanticUserError, TypeAdapter, ValidationError
@@ -31,7 +31,7 @@ _NAMED = inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.KEYWORD_ONLY
 class Job(Queue):
     """Raises InvalidArgument or InvalidDefinition for what cannot be honoured."""
 
-    function: Callable[..., Any]
+    function: Callable[..., object]
     concurrency: int
     schedule: Schedule | None
 
@@ -67,14 +67,14 @@ class Job(Queue):
                 raise InvalidDefinition(f"{self.name}: enqueue() cannot pass `{one}`; it takes names, other than delay")
             if self.schedule is not None and one.default is one.empty and one.name != TICK:
                 raise InvalidDefinition(f"{self.name}: cron passes only `{TICK}`, so `{one.name}` needs a default")
-            hint = hints.get(one.name, Any)
+            hint = hints.get(one.name, object)
             if isinstance(one.default, FieldInfo):
                 keys[one.name] = Annotated[hint, one.default]
             else:
                 keys[one.name] = hint if one.default is one.empty else NotRequired[hint]
-        arguments = cast("Any", typing_extensions.TypedDict)(self.name, keys)
-        try:
-            return TypeAdapter(cast("Any", NewType)("Arguments", arguments), config=_CONFIG)  # a TypedDict takes none
+        arguments = cast("Callable[..., type]", typing_extensions.TypedDict)(self.name, keys)
+        try:  # behind a NewType, a TypedDict takes the configuration
+            return TypeAdapter(cast("Callable[..., type]", NewType)("Arguments", arguments), config=_CONFIG)
         except PydanticUserError as error:
             raise InvalidDefinition(f"{self.name}: arguments are stored as JSON. {error.message}") from None
 

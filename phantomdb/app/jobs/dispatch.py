@@ -13,10 +13,10 @@ import asyncio
 import threading
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Awaitable, Iterator
 from datetime import UTC, datetime
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from phantomdb.app.jobs.awaited import AsyncSession, EventLoop
 from phantomdb.app.jobs.definition import TICK, Job
@@ -255,7 +255,7 @@ class Dispatcher(Worker):
                 session, give_back = self._sessions.lend()
                 awaited = AsyncSession(session)
                 try:
-                    await self._job.function(awaited, **self._arguments(entry))
+                    await cast("Awaitable[object]", self._job.function(awaited, **self._arguments(entry)))
                 finally:
                     was_open = await awaited._end(give_back)
             except BaseException as error:  # SystemExit, too, which would end the loop

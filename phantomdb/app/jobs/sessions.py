@@ -7,7 +7,7 @@ of a client. No server stands before a job, so its session does the same.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Self
 
 from phantomdb.core.query.sessions.pooled import PooledSession
 from phantomdb.core.roles import OWNER, Role
@@ -33,7 +33,7 @@ class JobSession(PooledSession):
         self._before_call()
         return super().for_call()
 
-    def _language(self, name: str) -> Any:
+    def _language(self, name: str) -> object:
         self._before_call()
         return super()._language(name)
 
