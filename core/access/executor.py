@@ -202,7 +202,7 @@ class GuardedExecutor(Executor):
         return self.unguarded.profiled(*self._ready(query, rows, parameters))
 
     def require_statistics(self, statement: plan.Statement, catalog: Catalog, what: str) -> None:
-        if (guarded := self.prepared.guarded(statement, catalog)) is not None:
+        if (guarded := self.prepared.guarded(statement, catalog)) is not None and not self.session.sees_plans:
             rights = self.session.identity.limited_rights(catalog)
             assert rights is not None
             rights.require_statistics(

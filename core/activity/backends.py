@@ -13,7 +13,7 @@ from weakref import WeakValueDictionary, ref
 
 from phantomdb.core._ext.sessions.backend_runs import BackendRuns
 from phantomdb.core.activity.history import TEXT_MAX, History, Statement, Watched
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import FeatureNotSupported, SessionTerminated, StatementCancelled
 from phantomdb.core.support.budgets import explained
 from phantomdb.core.support.cancellation import Cancellation
@@ -159,6 +159,18 @@ class Backend(BackendRuns):
         with suppress(Exception):  # a server would take it for a statement without effect
             self.history.note(statement, session, self)
 
+    def _note_inner_in_full(
+        self, session: Watched, language: str, text: str, duration_s: float, rows: int, error: Exception | None
+    ) -> None:
+        """Counts an inner statement that is to be logged or traced. One that ends in a conflict is not counted: the
+        statement around it runs again."""
+        if error is not None and (isinstance(error, RetryableConflict) or not isinstance(error, PhantomError)):
+            return
+        statement = Statement(language, text, Cancellation(), None)
+        statement.started_s, statement.duration_s, statement.rows = time.time() - duration_s, duration_s, rows
+        statement.error = "" if error is None else code_of(error)
+        self.history.note(statement, session, self)
+
     @property
     def last_text(self) -> str:
         return (self.sent or self.fast_text or ("" if self.last is None else self.last.text))[:TEXT_MAX]
@@ -185,6 +197,10 @@ class Backend(BackendRuns):
             statement = self.begin(session, language, text)
             statement.error = code
             self.finish(session, statement)
+        elif self.program_depth >= 0:
+            statement = Statement(language, text, Cancellation(), None)
+            statement.error = code
+            self.history.note(statement, session, self)
 
     # ---------------------------------------------------------------- signals
 

@@ -25,11 +25,12 @@ __all__ = ["TEXT_MAX", "History", "Statement"]
 ENTRIES_MAX = 5000  # of pg_stat_statements; then the tenth that took the least time goes
 RECENT_MAX = 100  # texts that are counted as they came, so that few need to be normalized
 FAST_MAX = 5000  # the same of fast statements, which normalizing would slow down far more
+INNER_MAX = 1000  # statements that wait for the span of the one around them; further ones get spans beside it
 SLOW_S = 1.0
 # After these errors any word of the text may be a value, so none is kept.
 UNREADABLE, UNREAD = frozenset({"syntax_error", "GRAPHQL_PARSE_FAILED"}), "(a text that could not be read)"
 LOGGER = "phantomdb.statements"
-Source = tuple[str, "AnyRole", bool, str, str]  # user, role, is_user, database, language
+Source = tuple[str, "AnyRole", bool, str, bool, str]  # user, role, is_user, database, is_inner, language
 Key = tuple[Source, str]  # and the text
 
 
@@ -60,6 +61,8 @@ class Origin(Protocol):
     trace_parent: str
     is_user: bool
     subject: str
+    statement: Statement | None
+    program_depth: int
 
 
 class History(HistoryFields):
@@ -83,13 +86,13 @@ class History(HistoryFields):
             self.source(session, backend, statement.language),
             shown_text(statement) if statement.error else statement.text,
         )
-        duration_s = statement.duration_s
+        duration_s, outer = statement.duration_s, backend.statement
         with self._mutex:
             if (statistics := self._recent.get(key)) is None:
                 if len(self._recent) >= RECENT_MAX:
                     self._normalize()
                 statistics = self._recent[key] = StatementStatistics()
-            if unclaimed and threading.get_ident() in unclaimed:
+            if unclaimed and outer is None and threading.get_ident() in unclaimed:
                 self._note_traffic(key, statement.clock_s)
             if statement.error:
                 statistics.errors += 1
@@ -100,10 +103,20 @@ class History(HistoryFields):
                 statistics.max_s = max(statistics.max_s, duration_s)
             else:
                 statistics.note(duration_s, statement.rows)
+        is_notable = statement.error or statement.changes_definitions or duration_s >= self.slow_s
+        if (outer is not None or backend.program_depth >= 0) and (is_notable or self.trace is not None):
+            from phantomdb.core.activity.places import calling_place
+
+            statement.place = calling_place()
         if self.trace is not None:
-            self.trace(statement, session, backend)
+            if outer is not None and len(inner := outer.inner or []) < INNER_MAX:
+                inner.append(statement)
+                outer.inner = inner
+            else:
+                self.trace(statement, session, backend)
+                statement.inner = None
         # Nobody listens to a module that nobody has imported.
-        if (statement.error or statement.changes_definitions or duration_s >= self.slow_s) and "logging" in sys.modules:
+        if is_notable and "logging" in sys.modules:
             _log(statement, session, backend)
 
     def _note_traffic(self, key: Key, began_s: float) -> None:
@@ -207,6 +220,8 @@ def _log(statement: Statement, session: Watched, backend: Origin) -> None:
         facts["user"] = backend.subject
     if statement.error not in UNREADABLE:
         facts["query"] = text
+    if statement.place:
+        facts["line"] = statement.place
     if trace_id := texts.trace_id(backend.trace_parent):
         facts["trace_id"] = trace_id
     if statement.error:

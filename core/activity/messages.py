@@ -90,6 +90,7 @@ class StatementReport(Struct):
     max_s: float
     node: int = 0
     traffic: TrafficTotals | None = None
+    is_inner: bool = False  # an App's function has run it, so its time is also in that of the request
 
 
 class Counts(Struct):

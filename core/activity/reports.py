@@ -37,9 +37,10 @@ def report(engine: QueryEngine, *, of_statements: bool) -> Report:
                     one.squares,
                     one.min_s,
                     one.max_s,
-                    traffic=traffic.get(((user, role, is_user, database, language), text)),
+                    traffic=traffic.get(((user, role, is_user, database, is_inner, language), text)),
+                    is_inner=is_inner,
                 )
-                for ((user, role, is_user, database, language), text), one in entries.items()
+                for ((user, role, is_user, database, is_inner, language), text), one in entries.items()
             ]
         )
     return Report(list(filter(None, map(_session, backends.all()))), _locks(engine), counts=_counts(engine))

@@ -12,6 +12,8 @@ from phantomdb.core.activity.texts import normalized
 from phantomdb.core.version import __version__
 
 if TYPE_CHECKING:
+    from opentelemetry.context import Context
+
     from phantomdb.core.activity.history import Origin, Statement, Watched
 
 _FIRST_WORD = re.compile(r"[\w.-]+")
@@ -26,6 +28,9 @@ class Spans:
     def __call__(self, statement: Statement, session: Watched, backend: Origin) -> None:
         """Called in the statement's thread when it has ended, so a span that is open there becomes the parent."""
         parent = propagate.extract({"traceparent": backend.trace_parent}) if backend.trace_parent else None
+        self._add(statement, parent, session, backend)
+
+    def _add(self, statement: Statement, parent: Context | None, session: Watched, backend: Origin) -> None:
         span = self._tracer.start_span(statement.language, parent, start_time=int(statement.started_s * 1e9))
         if span.is_recording():
             span.set_attributes(
@@ -46,4 +51,9 @@ class Spans:
             if statement.error:
                 span.set_attribute("error.type", statement.error)
                 span.set_status(trace.StatusCode.ERROR)
+            if statement.place:
+                file, _, line = statement.place.rpartition(":")
+                span.set_attributes({"code.file.path": file, "code.line.number": int(line)})
+            for inner in statement.inner or ():
+                self._add(inner, trace.set_span_in_context(span), session, backend)
         span.end(int((statement.started_s + statement.duration_s) * 1e9))

@@ -176,6 +176,7 @@ class Viewer:
         for one in self._ask(of_statements=True).statements:
             mean_s = one.total_s / (one.calls or 1)
             yield self._identified(one) | {
+                "toplevel": not one.is_inner,
                 "calls": one.calls,
                 "errors": one.errors,
                 "rows": one.rows,

@@ -144,6 +144,8 @@ def call_with_context(session: Session, function: Callable[[Context], T], *, may
     state, context = session.transaction_state, Context(session)
     was_read_only, state.is_read_only = state.is_read_only, state.is_read_only or not may_write
     outer_guards, session.savepoint_guards = session.savepoint_guards, context._guards
+    backend = session.backend
+    outer_depth, backend.program_depth = backend.program_depth, session.call_stack.depth
     try:
         result = function(context)
         session.for_call()  # no savepoint may be left halfway
@@ -151,6 +153,7 @@ def call_with_context(session: Session, function: Callable[[Context], T], *, may
         return result
     finally:
         state.is_read_only, context._is_open, session.savepoint_guards = was_read_only, False, outer_guards
+        backend.program_depth = outer_depth
 
 
 def run_until_committed(session: Session, work: Callable[[], T], turn: Callable[..., object]) -> T:

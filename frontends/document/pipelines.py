@@ -458,7 +458,7 @@ class Aggregation:
         if (below := self._below_view()) is not None:
             return below.explain(rows, hint)
         self._take_column_types()
-        if (rights := self.session.identity.limited_rights(rows.catalog)) is not None:
+        if (rights := self.session.identity.limited_rights(rows.catalog)) is not None and not self.session.sees_plans:
             rights.require_statistics(
                 "explain",
                 None

@@ -3,7 +3,8 @@
     {"message": "...", "locations": [{"line": 1, "column": 3}], "path": ["flights"], "extensions": {"code": "..."}}
 
 Programs rely on `code`, which is that of the PhantomError if there was one. Any exception other than PhantomError and
-GraphQLError is a defect of PhantomDB or of a resolver: the log has its text, the response says "internal error".
+GraphQLError is a defect of PhantomDB or of a resolver: the log has its text, the response says "internal error" and has
+an `id`. So it is with a resolver's wrong statement or result, except that the admin gets the message.
 """
 
 from __future__ import annotations
@@ -15,6 +16,8 @@ from typing import TYPE_CHECKING
 from graphql import FieldNode, GraphQLError, GraphQLFormattedError
 
 from phantomdb.core._ext.wire.json_writer import NotFinite, NullValue
+from phantomdb.core.activity.mistakes import is_mistake, report_mistake
+from phantomdb.core.activity.places import raising_module
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.support.budgets import explained
@@ -55,7 +58,12 @@ def formatted(error: GraphQLError, code: str) -> GraphQLFormattedError:
 
 
 def field_error(
-    error: BaseException, nodes: Sequence[FieldNode], path: Sequence[str | int], entities: Iterable[Entity] = ()
+    error: BaseException,
+    nodes: Sequence[FieldNode],
+    path: Sequence[str | int],
+    entities: Iterable[Entity] = (),
+    *,
+    is_admins: bool = False,
 ) -> GraphQLFormattedError:
     """An error while a field was run or written, as the response has it. `entities`: those that it may be about."""
     extensions: dict[str, object] = {"code": INTERNAL}
@@ -71,8 +79,19 @@ def field_error(
         message, extensions["code"] = f"Cannot return null for non-nullable field {path[-1]}.", "null_value"
     elif isinstance(error, NotFinite):
         message, extensions["code"] = "Float cannot represent a number that is not finite", "not_finite"
-    else:
-        _log.error("the field %s failed", ".".join(map(str, path)), exc_info=error)
+    if path and _is_defect(error, extensions["code"]):
+        named = message if isinstance(error, GraphQLError) else ""
+        if not is_admins:
+            message, extensions = "internal error", {"code": INTERNAL}
+        extensions["id"] = report_mistake(_log, f"the field {'.'.join(map(str, path))}", error, named)
     entry = GraphQLError(message, nodes or None, path=list(path) or None).formatted
     entry["extensions"] = extensions
     return entry
+
+
+def _is_defect(error: BaseException, code: object) -> bool:
+    if isinstance(error, PhantomError):
+        return is_mistake(error)
+    if isinstance(error, GraphQLError):  # a document's value of another type is not the fault of any code
+        return code == "other_type" and raising_module(error).startswith("phantomdb.frontends.graphql.python.")
+    return code == INTERNAL

@@ -269,10 +269,11 @@ class GraphqlSession:
         """Runs an operation as execute() does, or begins a subscription, which has a session of its own. Refuses
         mutations if `may_change` is false."""
         session, backend = self.session, self.session.backend
+        shown = text if isinstance(text, str) else operation_name or "(a persisted operation)"
         if backend.statement is not None:
-            return self._begin(text, variables, operation_name, extensions, may_change)
-        self._text = shown = text if isinstance(text, str) else operation_name or "(a persisted operation)"
-        code = "interrupted"
+            arguments = text, variables, operation_name, extensions, may_change
+            return backend.run(session, "graphql", shown, self._begin, *arguments)
+        self._text, code = shown, "interrupted"
         try:
             result = self._begin(text, variables, operation_name, extensions, may_change)
             errors = result.errors if isinstance(result, GraphqlResult) else None
@@ -480,7 +481,8 @@ class GraphqlSession:
     def _explain(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
         """Runs the fields with profiling. The response has an extension with the plans."""
         executor = self.session.executor
-        cached.schema.rights.require_statistics("@explain")
+        if not self.session.sees_plans:
+            cached.schema.rights.require_statistics("@explain")
         executor.profiles = []
         try:
             result = self._values(cached, operation, request, partial(_response_of, request.compiled))
@@ -527,7 +529,7 @@ class GraphqlSession:
 
     def _counter_of(self, operation: Operation) -> RunCounter | None:
         """The texts that share an operation differ in their constants, which no other session may see."""
-        if operation.counter is None and self._text is not None:
+        if operation.counter is None and self._text is not None and self._statement is None:
             operation.counter = RunCounter("graphql", normalized("graphql", self._text[:TEXT_MAX]), is_sampled=True)
         return operation.counter
 
@@ -594,7 +596,8 @@ class _Execution(msgspec.Struct, Generic[T]):
             except Exception as error:  # noqa: BLE001 - a field may be a user's function
                 if self.writes:
                     entities = self.schema.entities.values()
-                    raise _MutationFailed([field_error(error, field.nodes, (field.name,), entities)]) from None
+                    entry = field_error(error, field.nodes, (field.name,), entities, is_admins=compiled.is_admins)
+                    raise _MutationFailed([entry]) from None
                 values.append(error)
         return self.use(values)
 
@@ -738,7 +741,8 @@ def _response_of(compiled: CompiledOperation, values: list[object]) -> GraphqlRe
     if not errors:
         return GraphqlResult(b'{"data":%b}' % data)
     nodes = {field.name: field.nodes for field in compiled.fields}
-    return _response(data, [field_error(error, nodes.get(str(path[0]), ()), path) for path, error in errors])
+    described = partial(field_error, is_admins=compiled.is_admins)
+    return _response(data, [described(error, nodes.get(str(path[0]), ()), path) for path, error in errors])
 
 
 def _pushed_response(compiled: CompiledOperation, value: object) -> GraphqlResult:

@@ -30,6 +30,7 @@ from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core._ext.wire.input_reader import structure_of
 from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.roles import Role
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.brief import FIELDS_MAX
 from phantomdb.frontends.graphql.coercion import Variables, own_inputs, with_coerced
@@ -64,7 +65,7 @@ class CompiledOperation:
     field. `is_simple`: it only reads tables, has few fields, and calls no function of Python. `routine`: as in
     Compiler."""
 
-    __slots__ = ("collections", "fields", "is_simple", "members", "routes", "routine", "shape", "tables")
+    __slots__ = ("collections", "fields", "is_admins", "is_simple", "members", "routes", "routine", "shape", "tables")
 
     def __init__(
         self, fields: list[Any], members: list[tuple[str, int, int, JsonShape, bool]], is_simple: bool = False
@@ -73,6 +74,7 @@ class CompiledOperation:
         # of each field that reads; the others lock what they run
         self.tables = [field.tables for field in fields if isinstance(field, CompiledField)]
         self.routine: Callable[..., object] | None = None
+        self.is_admins = False  # then its errors are not masked
         self.collections: list[tuple[Table, KnownFields]] | None = None  # that it reads, as its last run saw them
         self.routes: dict[str, tuple[Route | None, float]] = {}  # of its calls, by field, and until when (routes.py)
 
@@ -184,7 +186,7 @@ class Operation:
             and not (compiler.calls_python or self.introspects)
         )
         compiled = CompiledOperation(fields, members, is_simple)
-        compiled.routine = compiler.routine
+        compiled.routine, compiled.is_admins = compiler.routine, self.schema.rights.role is Role.ADMIN
         return compiled
 
 

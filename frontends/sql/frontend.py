@@ -387,7 +387,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
     def run(self, statement: parse.Statement, parameters: Parameters = (), key: FastKey | None = None) -> Result:
         require_thread()
         session = self.session
-        if session.backend.statement is not None:
+        if session.backend.statement is not None and session.backend.program_depth < 0:
             return self._run(statement, parameters, key)
         return session.backend.run(
             session, "sql", session.backend.unlifted or statement.text, self._run, statement, parameters, key

@@ -95,7 +95,7 @@ def _summed(statements: list[StatementReport]) -> list[StatementReport]:
     """One report for each statement that several processes have run."""
     sums: dict[object, StatementReport] = {}
     for one in statements:
-        total = sums.setdefault((one.login, one.database, one.language, one.text), one)
+        total = sums.setdefault((one.login, one.database, one.language, one.text, one.is_inner), one)
         if total is one:
             continue
         if one.calls:

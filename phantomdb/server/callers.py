@@ -155,7 +155,7 @@ def run_as(caller: Caller, headers: Mapping[str, str]) -> Caller | PhantomError:
     except (ValueError, RecursionError, msgspec.DecodeError):
         return InvalidArgument("the header PhantomDB-Claims must be a JSON object")
     role = role_named(unquote(name))
-    return caller._replace(name=str(role), role=role, claims=claims)
+    return caller._replace(name=str(role), role=role, claims=claims, is_impersonated=True)
 
 
 class Callers:

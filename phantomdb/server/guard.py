@@ -69,13 +69,13 @@ class Guard:
         client, exposure = scope.get("client"), self._own_exposure()
         address = client[0] if client else None
         ADDRESS.set(address or "")
+        if service.options.traces is not None:
+            TRACE_PARENT.set(headers.get("traceparent", ""))
         if service.host is not None and service.host.member is not None:
             address, exposure = self._address(scope, headers, address), self._exposure(scope, headers, exposure)
         caller = DatabaseClosed() if service.is_closing else await service.callers.of(address, headers, scope)
         state["caller"], state["traits"] = caller, self._declarations.of(scope)
         EXPOSURE.set(exposure)
-        if service.options.traces is not None:
-            TRACE_PARENT.set(headers.get("traceparent", ""))
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return
@@ -117,7 +117,7 @@ class Guard:
             }
             if "error" in scope["state"]:
                 facts["error"] = scope["state"]["error"]
-            log.log(level, "request", extra={"facts": facts})
+            log.log(level, "request", extra={"facts": facts, "path": scope["path"]})  # no fact: it may hold data
 
     def _address(self, scope: Scope, headers: Mapping[str, str], address: str | None) -> str | None:
         """The client's address. Only the limits of anonymous callers depend on one that another node has noted."""

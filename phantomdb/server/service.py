@@ -13,8 +13,8 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from collections.abc import Callable, Coroutine, Hashable, Iterable
-from contextlib import closing
+from collections.abc import Callable, Coroutine, Hashable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 from math import inf
 from operator import call
@@ -26,13 +26,15 @@ from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.errors.statements import StatementTimeout
 from phantomdb.core.python_functions.context import Context, call_with_context
+from phantomdb.core.roles import OWNER, Role
 from phantomdb.core.support.budgets import Budget
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.errors import Unauthorized
+from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.admission.budgets import run_budgeted
 from phantomdb.server.admission.quotas import Capacity, Quota
 from phantomdb.server.apps import login_hook_of
-from phantomdb.server.callers import Callers
+from phantomdb.server.callers import ADDRESS, TRACE_PARENT, Callers
 from phantomdb.server.failures import Forbidden
 from phantomdb.server.requests.execution import Execution, SessionFunction
 from phantomdb.server.requests.flows import PATIENCE_S, Flow, left, never, wake_later
@@ -44,23 +46,24 @@ from phantomdb.server.requests.workers import Workers
 from phantomdb.server.routes.declared import route_of
 from phantomdb.server.users.allowances import Allowance, Allowances
 from phantomdb.server.users.exposure import EXPOSURE, Exposure
-from phantomdb.server.users.login import Login
+from phantomdb.server.users.login import LANGUAGE, Login
 from phantomdb.server.users.tickets import TICKET, Ticket, open_ticket
 
 if TYPE_CHECKING:
     from prometheus_client.core import Metric
 
+    from phantomdb.core.activity.history import Statement
     from phantomdb.core.database import Database
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.frontends.graphql.frontend import GraphqlSession
     from phantomdb.server.admission.admission import Admission
-    from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.cluster.view import Host
 
 T = TypeVar("T")
 SMALL_BODY_BYTES = 16 << 10  # is decoded in less time than it takes to hand it to a thread and back
+_LOGIN_HOOK = Caller(OWNER, Role.ADMIN)
 
 
 def nothing() -> None:
@@ -88,7 +91,7 @@ class Service:
         self.threads, self.sessions = Workers("phantomdb-request"), SessionPool(database)
         self._of_loop = threading.local()
         hook = login_hook_of(database)
-        self.login = hook and Login(hook, self._with_context, self.limits.request_timeout_s)
+        self.login = hook and Login(hook, self._with_context, self._note_login, self.limits.request_timeout_s)
         self.callers = Callers(admission, self.threads, database.queries.tables.catalogs, self.login)
         self.exposure = Exposure.of(self.options)
         self.allowances = Allowances(self.options)
@@ -134,10 +137,25 @@ class Service:
     def _with_context(self, function: Callable[[Context], T]) -> T:
         """For the login hook: the admin's transaction that only reads, which a follower can run too."""
         self.require(reads_anywhere=True)
-        with closing(self.database.session()) as session:
+        assert self.login is not None
+        with self._login_session() as session:
             session.settings.statement_timeout_s = self.limits.request_timeout_s
             session.begin(read_only=True, is_optimistic=True)
-            return session.run_routine(partial(call_with_context, session, function, may_write=False))
+            call = partial(call_with_context, session, function, may_write=False)
+            return session.backend.run(session, LANGUAGE, self.login.hook.text, session.run_routine, call)
+
+    def _note_login(self, statement: Statement) -> None:
+        with suppress(PhantomError), self._login_session() as session:
+            session.backend.history.note(statement, session, session.backend)
+
+    @contextmanager
+    def _login_session(self) -> Iterator[Session]:
+        session, idle = self.sessions.lend(self.database.name, _LOGIN_HOOK, "http", ADDRESS.get())
+        session.backend.trace_parent = TRACE_PARENT.get()
+        try:
+            yield session
+        finally:
+            self.sessions.give_back(session, idle, is_sound=True)
 
     def caller(self, connection: HTTPConnection) -> Caller:
         """The request's caller. Raises Unauthorized, Forbidden, or CorruptionError if the keys cannot be read."""

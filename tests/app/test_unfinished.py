@@ -94,6 +94,6 @@ def test_a_login_hook_under_a_decorator_is_awaited() -> None:
     async def identify(request: HTTPConnection) -> Identity:
         return Identity("member")
 
-    login = Login(app.login, lambda function: function(None), 30)
+    login = Login(app.login, lambda function: function(None), lambda statement: None, 30)
     assert asyncio.run(login.caller({"type": "http", "path": "/graphql"}, "127.0.0.1")).role == "member"
     login.close()

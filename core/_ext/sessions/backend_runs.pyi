@@ -31,12 +31,15 @@ class Statement:
     is_transaction: bool  # it counts as one, unless it ends inside of one
     inner_definitions: set[str] | None  # the texts of those that its routines have run
     report: Report | None  # what it has seen of other sessions
+    inner: list[Statement] | None  # its inner statements, while there is a trace to pass them to
+    place: str | None  # FILE:LINE of the program's call; only for the log and the trace
     def __init__(self, language: str, text: str, cancellation: Cancellation, request: Cancellation | None) -> None: ...
 
 class BackendRuns(BackendFields):
     """The base of Backend."""
 
     last: Statement | None  # of the general path
+    program_depth: int  # of the session's call stack, while a program's function runs and no statement of its; else -1
     def __init__(self, history: History, cancellation_class: type[Cancellation]) -> None: ...
     def run(
         self,
@@ -48,6 +51,8 @@ class BackendRuns(BackendFields):
         **named: _P.kwargs,
     ) -> _T:
         """Calls `function` as a statement, or as a part of the one that runs. May raise SessionTerminated."""
+    def note_inner(self, session: Watched, language: str, text: str, duration_s: float, rows: int) -> int:
+        """Counts an inner statement that has succeeded."""
     def begin(self, session: Watched, language: str, text: str) -> Statement:
         """Begins a statement, for a frontend that cannot use run(). The frontend must call finish()."""
     def finish(self, session: Watched, statement: Statement) -> None: ...

@@ -1,6 +1,7 @@
 """Shows a statement of the general path to other sessions while it runs, and counts it when it has ended.
 
-BackendRuns is the base of Backend (core/activity/backends.py).
+BackendRuns is the base of Backend (core/activity/backends.py). A statement inside another is a part of that one. It is
+also counted by itself if a program's Python has sent it, as an App's function does: an inner statement.
 """
 from cpython.pythread cimport PyThread_get_thread_ident
 from cpython.time cimport perf_counter, time
@@ -18,10 +19,11 @@ cdef dict unclaimed = _unclaimed
 cdef class Statement:
     """One run of a statement."""
 
-    cdef public object language, text, error, cancellation, request, inner_definitions, report
+    cdef public object language, text, error, cancellation, request, inner_definitions, report, inner, place
     cdef public double started_s, clock_s, duration_s
     cdef public long long rows
     cdef public bint changes_definitions, is_repeated, is_transaction
+    cdef int program_depth           # the backend's, before it
 
     def __init__(self, language, text, cancellation, request):
         self.begin(language, text, cancellation, request)
@@ -35,17 +37,22 @@ cdef class Statement:
 
 
 cdef class BackendRuns(BackendFields):
-    """Its subclass has `_note_error()`, `require_alive()` and `_let_go()`."""
+    """Its subclass has `_note_error()`, `_note_inner_in_full()`, `require_alive()` and `_let_go()`."""
 
     cdef public Statement last
+    cdef public int program_depth
     cdef type cancellation_class
+    cdef object inner_scope, inner_language
+    cdef dict inner_statistics          # by text, of the source of the last inner statement
 
     def __init__(self, HistoryFields history not None, type cancellation_class not None):
-        self.history, self.cancellation_class = history, cancellation_class
+        self.history, self.cancellation_class, self.program_depth = history, cancellation_class, -1
 
     def run(self, session, language, text, function, *arguments, **named):
         if self.statement is not None:
-            return function(*arguments, **named)
+            if self.program_depth < 0 or self.program_depth != session.call_stack.depth:
+                return function(*arguments, **named)
+            return self.run_inner(session, language, text, function, arguments, named)
         statement = self.begun(session, language, text)
         try:
             if self.is_terminated:
@@ -59,6 +66,39 @@ cdef class BackendRuns(BackendFields):
             raise
         finally:
             self.end(session, statement)
+
+    cdef object run_inner(self, session, language, text, function, tuple arguments, dict named):
+        cdef double began_s = perf_counter()
+        cdef int depth = self.program_depth
+        self.program_depth = -1
+        try:
+            result = function(*arguments, **named)
+        except Exception as error:
+            self._note_inner_in_full(session, language, text, perf_counter() - began_s, 0, error)
+            raise
+        finally:
+            self.program_depth = depth
+        if language != "sql":
+            self.note_inner(session, language, text, perf_counter() - began_s, 0)
+        elif result is not None:     # else it has given up, and runs again in another way
+            self.note_inner(session, language, text, perf_counter() - began_s, getattr(result, "row_count", 0))
+        return result
+
+    cpdef int note_inner(self, session, language, text, double duration_s, long long rows) except -1:
+        cdef HistoryFields history = self.history
+        cdef StatementStatistics statistics
+        if history.trace is not None or duration_s >= history.slow_s or len(text) > KEPT_CHARACTERS:
+            self._note_inner_in_full(session, language, text, duration_s, rows, None)
+            return 0
+        scope = session.scope
+        if scope is not self.inner_scope or language is not self.inner_language:
+            self.inner_statistics = history.fast_statistics(history.source(session, self, language))
+            self.inner_scope, self.inner_language = scope, language
+        if (statistics := self.inner_statistics.get(text)) is None:
+            history.make_room()
+            statistics = self.inner_statistics.setdefault(text, StatementStatistics())
+        statistics.note(duration_s, rows)
+        return 0
 
     def begin(self, session, language, text):
         return self.begun(session, language, text)
@@ -74,7 +114,7 @@ cdef class BackendRuns(BackendFields):
         if request is None:
             session.within = cancellation = self.cancellation_class()
         statement.begin(language, text, cancellation, request)
-        self.statement = statement
+        self.statement, statement.program_depth, self.program_depth = statement, self.program_depth, -1
         return statement
 
     cdef int end(self, session, Statement statement) except -1:
@@ -82,7 +122,7 @@ cdef class BackendRuns(BackendFields):
             session.within = statement.request
         statement.duration_s, statement.report = perf_counter() - statement.clock_s, None
         self.last, self.statement, self.fast_text = statement, None, None
-        self.count += 1
+        self.count, self.program_depth = self.count + 1, statement.program_depth
         if statement.is_transaction and not statement.is_repeated and not session.in_transaction:
             self.count_transaction(session, not statement.error)
         if self.is_terminated:

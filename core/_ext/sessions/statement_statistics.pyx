@@ -55,7 +55,8 @@ cdef class HistoryFields:
     cpdef tuple source(self, session, backend, str language):
         is_user = backend.is_user                            # an application has too many users to tell apart
         identity = session.identity
-        return "" if is_user else identity.user, identity.role, is_user, session.name, language
+        is_inner = backend.statement is not None             # a statement is counted when it has ended
+        return "" if is_user else identity.user, identity.role, is_user, session.name, is_inner, language
 
     cdef dict fast_statistics(self, tuple source):
         statistics = self._fast.get(source)

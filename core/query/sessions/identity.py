@@ -99,6 +99,7 @@ class Identity:
         "_user_schema",
         "definer",
         "exposed_schemas",
+        "is_impersonated",
         "login",
         "may_write",
         "policy_values",
@@ -119,6 +120,7 @@ class Identity:
         self._calls: Bounded[Hashable, _ChangeForCall] = Bounded(KEPT_CALLS)
         # The only schemas whose objects GraphQL and documents offer by name; None: all. A server sets it for its users.
         self.exposed_schemas: frozenset[str] | None = None
+        self.is_impersonated = False  # an admin tries the role for one request; a server sets it
         self._user_schema = ""  # what "$user" stands for in the search path
 
     def copy_from(self, other: Identity) -> None:

@@ -233,6 +233,14 @@ class SessionState(SessionFields):
             self.settings.restore(replace(settings, channels=self.settings.channels))
 
     @property
+    def sees_plans(self) -> bool:
+        """Whether the client is the admin, from whom nothing is hidden, whatever role it has taken for now. A routine
+        does not count as the client: a role may have written it, and could store the plan."""
+        identity = self.identity
+        is_admin = identity.is_impersonated or identity.login[1] is Role.ADMIN
+        return is_admin and identity.definer is None and not self.call_stack.depth
+
+    @property
     def visibility(self) -> Hashable:
         """A value that is equal for two sessions if a query gives the same result in their copies from another()."""
         identity, settings = self.identity, self.settings

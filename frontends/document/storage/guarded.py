@@ -135,5 +135,6 @@ class GuardedDocuments(RowDocuments):
             raise
 
     def explain(self, filter_: Filter, sort: Sort, limit: int, hint: Hint) -> Document:
-        self._rights.require_statistics("explain", [self.table.table])
+        if not self._session.sees_plans:
+            self._rights.require_statistics("explain", [self.table.table])
         return super().explain(filter_, sort, limit, hint)

@@ -104,7 +104,9 @@ def _as_it_runs(
     guarded, rights = session.guarded(bound.statement, catalog), session.identity.limited_rights(catalog)
     if guarded is None or rights is None:
         return bound, parameters
-    rights.require_statistics("EXPLAIN", [item for item in map(catalog.get, guarded.used) if isinstance(item, Table)])
+    if not session.sees_plans:
+        tables = [item for item in map(catalog.get, guarded.used) if isinstance(item, Table)]
+        rights.require_statistics("EXPLAIN", tables)
     values = guarded.parameters(session, parameter_values(bound.keys, parameters))
     return replace(bound, statement=guarded.statement, keys=tuple(range(len(values)))), values
 

@@ -35,7 +35,7 @@ log = logging.getLogger("phantomdb.server")
 class Caller(NamedTuple):
     """`name` is what current_user returns and the log shows. `key` is None for the server's user, and for the `user`
     of an application, who has come by a token or anonymously. `claims`: of an admin who runs as another role.
-    `has_password`: it has proved that of its role, and has no key."""
+    `has_password`: it has proved that of its role, and has no key. `is_impersonated`: an admin runs as the role."""
 
     name: str
     role: AnyRole
@@ -43,6 +43,7 @@ class Caller(NamedTuple):
     user: User | None = None
     claims: str | None = None
     has_password: bool = False
+    is_impersonated: bool = False
 
     @property
     def is_reader(self) -> bool:

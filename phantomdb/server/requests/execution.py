@@ -68,6 +68,7 @@ class Execution:
         else:
             session = self.lease.value.session
         backend, session.identity.exposed_schemas = session.backend, self._schemas
+        session.identity.is_impersonated = self.caller.is_impersonated
         backend.trace_parent, backend.subject = self._trace_parent, "" if user is None else user.label
         return session
 

@@ -57,6 +57,11 @@ class LoginHook(NamedTuple):
     request: str
     context: str | None
 
+    @property
+    def text(self) -> str:
+        """As the statistics, the log and traces name it."""
+        return f"{self.function.__name__} (login hook)"
+
     @classmethod
     def of(cls, function: Callable[..., object]) -> LoginHook:
         """Raises InvalidDefinition."""

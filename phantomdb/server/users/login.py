@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
@@ -17,8 +18,12 @@ from typing import TYPE_CHECKING
 
 from starlette.requests import HTTPConnection
 
+from phantomdb.core.activity.backends import code_of
+from phantomdb.core.activity.history import Statement
+from phantomdb.core.activity.mistakes import report_mistake
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.python_functions.results import require_finished
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.users.identity import Identity, LoginHook, user_of
@@ -28,6 +33,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core.python_functions.context import Context
 
+LANGUAGE = "python"  # of the hook, as a statement
 THREADS = 16  # of their own, so that requests which nobody has admitted yet take none from the others
 _USERS_PATHS = "/graphql", "/collections", "/pages"
 WithContext = Callable[[Callable[["Context"], object]], object]  # calls a function in a transaction that only reads
@@ -35,10 +41,13 @@ log = logging.getLogger("phantomdb.server")
 
 
 class Login:
-    """The hook of one server."""
+    """The hook of one server. `with_context` counts its call as a statement. A hook without a context has no session,
+    so `note` gets its statement."""
 
-    def __init__(self, hook: LoginHook, with_context: WithContext, timeout_s: float) -> None:
-        self._hook, self._with_context, self._timeout_s = hook, with_context, timeout_s
+    def __init__(
+        self, hook: LoginHook, with_context: WithContext, note: Callable[[Statement], None], timeout_s: float
+    ) -> None:
+        self.hook, self._with_context, self._note, self._timeout_s = hook, with_context, note, timeout_s
         self._pool = ThreadPoolExecutor(THREADS, "phantomdb-login")
         self.is_of_app: Callable[[Scope], bool] = lambda _scope: False  # whether a request is for the App's routes
 
@@ -49,7 +58,7 @@ class Login:
             return None
         try:
             async with asyncio.timeout(self._timeout_s):
-                identity = await self._ask(HTTPConnection(scope))
+                identity = await (self._ask if self.hook.context else self._ask_counted)(HTTPConnection(scope))
             if identity is None:
                 return None
             if not isinstance(identity, Identity):
@@ -57,17 +66,27 @@ class Login:
             user = user_of(identity, address)
         except TimeoutError:
             return Overloaded("the login hook has not answered in time")
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 - whatever the program's code raises
             if isinstance(error, Unauthorized) or (isinstance(error, PhantomError) and error.retry):
                 return error
-            log.exception("the login hook has failed")
-            return PhantomError("internal error; the server's log has the traceback")
+            return PhantomError(f"internal error; the log has it as {report_mistake(log, 'the login hook', error)}")
         if user.refusal is not None:
             return Unauthorized("the login has expired")
         return Caller(identity.role, identity.role, None, user)
 
+    async def _ask_counted(self, request: HTTPConnection) -> object:
+        statement = Statement(LANGUAGE, self.hook.text, Cancellation(), None)
+        try:
+            return await self._ask(request)
+        except BaseException as error:
+            statement.error = code_of(error)
+            raise
+        finally:
+            statement.duration_s = time.perf_counter() - statement.clock_s
+            self._note(statement)
+
     async def _ask(self, request: HTTPConnection) -> object:
-        function, request_name, context_name = self._hook
+        function, request_name, context_name = self.hook
         call = partial(function, **{request_name: request})
         if inspect.iscoroutinefunction(function):
             return await call()  # type: ignore[misc]

@@ -46,11 +46,15 @@ cdef inline double start_of_run(RunCounter counter) noexcept:
 
 
 cdef inline int add_run(RunCounter counter, SessionFields session, double began_s, long long rows) except -1:
-    if counter.is_silent or session.backend.statement is not None or session.call_stack.depth:
+    cdef bint is_inner = session.backend.statement is not None
+    cdef int depth = session.call_stack.depth
+    if counter.is_silent or ((is_inner or depth) and depth != <int> session.backend.program_depth):
         return 0
     if began_s:
         counter.duration_s = monotonic_s() - began_s
         counter.untimed = UNTIMED_RUNS if counter.is_sampled and counter.duration_s < BRIEF_S else 0
+    if is_inner:
+        return session.backend.note_inner(session, counter.language, counter.text, counter.duration_s, rows)
     if session.transaction_state.rows is None and not counter.is_part:
         session.backend.count_transaction(session, True)
     return session.backend.note_fast(session, session.scope, counter.language, counter.text, counter.duration_s, rows)

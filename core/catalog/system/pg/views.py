@@ -164,7 +164,7 @@ table(
 )(partial(_of_activity, "locks"))
 table(
     "pg_catalog.pg_stat_statements",
-    """userid oid, dbid oid, toplevel bool=t, queryid bigint, query text, calls
+    """userid oid, dbid oid, toplevel bool, queryid bigint, query text, calls
     bigint, total_exec_time double, min_exec_time double, max_exec_time double, mean_exec_time double, stddev_exec_time
     double, rows bigint, errors bigint, usename name, language text, node bigint, plans bigint, total_plan_time
     double, min_plan_time double, max_plan_time double, mean_plan_time double, stddev_plan_time double,
