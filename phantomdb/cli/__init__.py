@@ -11,6 +11,7 @@
 
     phantomdb serve DIR           the database over HTTP
     phantomdb new DIR             a project with an App, its schema and a test
+    phantomdb dev MODULE:NAME     an App's server that reloads on a change
     phantomdb migrate DIR|URL --app MODULE:NAME    an App's pending migrations
     phantomdb types DIR|URL       Python classes for the rows of the tables
     phantomdb keys add|list|remove DIR    who may use it over the network

@@ -11,6 +11,7 @@ import typer
 import phantomdb
 from phantomdb.cli.cluster import nodes
 from phantomdb.cli.declared import AllHelp, BriefCommand, with_options
+from phantomdb.cli.dev import dev
 from phantomdb.cli.graphql import commands as graphql_commands
 from phantomdb.cli.migrate import migrate
 from phantomdb.cli.new import new
@@ -20,6 +21,7 @@ from phantomdb.server.options import ServerOptions
 
 EVERYDAY = (
     "new",
+    "dev",
     "shell",
     "run",
     "serve",
@@ -617,6 +619,7 @@ def access(
 
 
 app.command()(new)
+app.command(cls=BriefCommand)(dev)
 app.command()(migrate)
 app.command()(types)
 keys = typer.Typer(help="Who may use a database over the network.", no_args_is_help=True)

@@ -14,6 +14,8 @@ from phantomdb.cli.exit_status import fail
 if TYPE_CHECKING:
     from graphql import GraphQLSchema
 
+    from phantomdb.interface import AnySession
+
 commands = typer.Typer(help="Print a GraphQL schema, or check it for breaking changes.", no_args_is_help=True)
 
 
@@ -65,14 +67,9 @@ def _read(path: Path) -> GraphQLSchema:
 
 def _introspected(target: str, role: str | None, app: str | None) -> GraphQLSchema:
     """Asks as a client does, so that a server's answer has the fields that its program has added."""
-    from graphql import build_client_schema, get_introspection_query
-
     from phantomdb.client.folder import is_served
     from phantomdb.core.errors import InvalidArgument
 
-    # graphql-core 3.2 and 3.3 name the option for @oneOf differently
-    one_of = {name: True for name in inspect.signature(get_introspection_query).parameters if name.endswith("one_of")}
-    query = get_introspection_query(specified_by_url=True, **one_of)
     is_remote = "://" in target or is_served(target)
     if is_remote and app is not None:
         raise InvalidArgument("a server answers with the App that it runs: leave out --app, or name a copy's folder")
@@ -83,10 +80,20 @@ def _introspected(target: str, role: str | None, app: str | None) -> GraphQLSche
             load_app(app).install(database.queries)
             database.frontend("graphql").limits = phantomdb.Limits()  # the App's may forbid introspection
         if role is None:
-            response = database.graphql(query)
-        else:
-            with database.session(role=role) as session:
-                response = session.graphql(query)
+            return introspected(database)
+        with database.session(role=role) as session:
+            return introspected(session)
+
+
+def introspected(session: AnySession) -> GraphQLSchema:
+    """Raises InvalidArgument."""
+    from graphql import build_client_schema, get_introspection_query
+
+    from phantomdb.core.errors import InvalidArgument
+
+    # graphql-core 3.2 and 3.3 name the option for @oneOf differently
+    one_of = {name: True for name in inspect.signature(get_introspection_query).parameters if name.endswith("one_of")}
+    response = session.graphql(get_introspection_query(specified_by_url=True, **one_of))
     if response.errors:
         raise InvalidArgument(f"the schema cannot be read: {response.errors[0]['message']}")
     return build_client_schema(response.data)

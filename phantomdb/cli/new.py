@@ -15,7 +15,7 @@ import typer
 MODULE = "MODULE"  # stands for the name of the project's module, in FILES
 FILES = {
     "MODULE.py": '''\
-"""Serve it with `phantomdb serve data --app MODULE:app`, and test it with `pytest`."""
+"""Develop it with `phantomdb dev MODULE:app`, and test it with `pytest`."""
 
 from typing import Annotated
 
@@ -42,7 +42,7 @@ def confirm(context: Context, change: Change) -> None:
         context.sql("UPDATE purchase SET is_confirmed = true WHERE id = ?", [change.new["id"]])
 ''',
     "migrations/0001_tables.sql": """\
--- Once this file has run it must stay as it is: put each change into a new one, with the next number.
+-- Once this file is released it must stay as it is: put each change into a new one, with the next number.
 CREATE TABLE product (id serial PRIMARY KEY, name text NOT NULL, stock integer NOT NULL CHECK (stock >= 0));
 CREATE TABLE purchase (
     id serial PRIMARY KEY,
@@ -95,4 +95,4 @@ def new(
         path = directory / name.replace(MODULE, module)
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text.replace(MODULE, module), "utf-8")
-    typer.echo(f"cd {shlex.quote(str(directory))}\npytest\nphantomdb serve data --app {module}:app")
+    typer.echo(f"cd {shlex.quote(str(directory))}\npytest\nphantomdb dev {module}:app")

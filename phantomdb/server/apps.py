@@ -97,12 +97,18 @@ def routes_of(database: Database) -> ASGIApp | None:
     return app.routes if isinstance(app, ServedApp) else None
 
 
-def load_app(name: str) -> ServedApp:
-    """Imports MODULE:NAME, with the current folder first on the path, as uvicorn does. Raises InvalidArgument if there
-    is no such App; an error in the module itself keeps its traceback."""
+def parts_of_name(name: str) -> tuple[str, str]:
+    """Raises InvalidArgument."""
     module_name, _, attribute = name.partition(":")
     if not (attribute.isidentifier() and all(part.isidentifier() for part in module_name.split("."))):
         raise InvalidArgument(f"--app takes MODULE:NAME, such as shop:app for `app` in shop.py, not {name!r}")
+    return module_name, attribute
+
+
+def load_app(name: str) -> ServedApp:
+    """Imports MODULE:NAME, with the current folder first on the path, as uvicorn does. Raises InvalidArgument if there
+    is no such App; an error in the module itself keeps its traceback."""
+    module_name, attribute = parts_of_name(name)
     if os.getcwd() not in sys.path:
         sys.path.insert(0, os.getcwd())
     try:

@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import os
 import re
+import socket
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing, suppress
 from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
 
+from phantomdb.core.database import Database
 from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, PhantomError, StorageError
 from phantomdb.core.options import Options
 from phantomdb.core.storage.store import LocalStore
@@ -44,7 +46,7 @@ def serve(
     options: ServerOptions,
     database_options: Options | None = None,
     *,
-    log_level: str = "info",
+    log_level: str | None = "info",
     certificate: Path | None = None,
     certificate_key: Path | None = None,
     protocols: Mapping[str, int | None] | None = None,
@@ -56,6 +58,8 @@ def serve(
     workers: int = 0,
     app_name: str | None = None,
     started: Callable[[str], None] | None = None,
+    listener: socket.socket | None = None,
+    prepared: Callable[[Database], None] | None = None,
 ) -> None:
     """Opens the database in `directory` and serves it until a signal comes. `port` 0 picks a free one. With a
     `certificate` and its key, both PEM files, it speaks TLS. `protocols` names the frontends whose protocols are
@@ -63,8 +67,9 @@ def serve(
     nodes of a cluster (None: the one after `node_port`). `join` lists node ports of a cluster to join. `advertise` is
     the name or address by which others reach this server, if that is not `host`. `flight_port` is for Arrow Flight SQL.
     So many `workers` serve the clients, each in a process of its own; 0: this process does. `app_name` is the
-    MODULE:NAME of an App. `started` is called with each URL. Raises InvalidArgument, FeatureNotSupported, OSError and
-    the errors of open()."""
+    MODULE:NAME of an App. `started` is called with each URL, and `prepared` with the database before its first request.
+    A `listener` replaces `port`. Without a `log_level` the caller sees to the log. Raises InvalidArgument,
+    FeatureNotSupported, OSError and the errors of open()."""
     keys_file = Path(options.keys_folder or directory, keys.FILE_NAME)
     if join is None:  # a joining node gets the cluster's keys
         require_keys(host, keys_file)
@@ -75,11 +80,12 @@ def serve(
     tune_for_serving()
     ending = Ending(options.shutdown_timeout_s + GRACE_S)
     take_all_files()
-    logs.begin(log_level)
+    if log_level is not None:
+        logs.begin(log_level)
     with ending.watching(), ExitStack() as stack:
         if tls is not None and certificate is not None:
             stack.enter_context(renewing(tls, certificate, certificate_key))
-        listener = stack.enter_context(listen(host, port))
+        listener = stack.enter_context(listener or listen(host, port))
         others = {
             name: stack.enter_context(listen(host, wire_frontend(name).port if chosen is None else chosen))
             for name, chosen in (protocols or {}).items()
@@ -152,7 +158,7 @@ def serve(
                 workers,
                 ports,
                 options,
-                log_level=log_level,
+                log_level=log_level or "info",
                 certificate=certificate,
                 certificate_key=certificate_key,
                 secret=secret,
@@ -201,6 +207,8 @@ def serve(
                 else:
                     server = Server(http_config(supervisor.serving(app), admission), ending, supervisor.leave)
                 database_host.stop_with(server.stop, moves)
+                if prepared is not None:
+                    prepared(database)
                 if started is not None:  # only now that nothing is left to load
                     for url in urls.values():
                         started(_with_secret(url, admission.keys.local_secret))

@@ -25,7 +25,7 @@ def warm_up() -> None:
     """Loads the engine and the frontends, and makes the rows of built-in types and functions, which drivers read when
     they connect. It touches no database."""
     for name in _PACKAGES:
-        _import_all(name)
+        import_all(name)
     for name in _MODULES:
         with suppress(ImportError):
             import_module(name)
@@ -54,7 +54,7 @@ def start_duckdb(database: Database) -> None:
         connection.run(f"FROM {table}", (), ()).read_all()
 
 
-def _import_all(name: str) -> None:
+def import_all(name: str) -> None:
     with suppress(ImportError):  # it needs an optional package; whoever asks for the feature is told so
         for inner in pkgutil.iter_modules(getattr(import_module(name), "__path__", ()), f"{name}."):
-            _import_all(inner.name)
+            import_all(inner.name)

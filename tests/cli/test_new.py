@@ -17,7 +17,7 @@ from tests.support.waiting import PATIENCE_S
 @pytest.mark.slow
 @pytest.mark.heavy
 def test_the_test_of_a_new_project_passes(tmp_path: Path) -> None:
-    assert "--app my_shop:app" in CliRunner().invoke(command_line, ["new", str(tmp_path / "My-Shop")]).output
+    assert "phantomdb dev my_shop:app" in CliRunner().invoke(command_line, ["new", str(tmp_path / "My-Shop")]).output
     run = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "-W", "error", "-p", "phantomdb.pytest_plugin", "My-Shop"],
         cwd=tmp_path,
