@@ -38,7 +38,8 @@ def is_mistake(error: PhantomError) -> bool:
         is_wrong = error.sqlstate.startswith(_WRONG_STATEMENTS)
     else:
         is_wrong = isinstance(error, InvalidArgument | TransactionClosed)
-    return is_wrong and bool(raising_place(error))
+    is_of_result = raising_module(error).startswith("phantomdb.core.python_functions.")  # the function has returned
+    return is_wrong and (is_of_result or bool(raising_place(error)))
 
 
 def report_mistake(log: logging.Logger, what: str, error: BaseException, message: str = "") -> str:

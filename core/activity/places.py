@@ -18,10 +18,12 @@ def calling_place() -> str:
 
 
 def raising_place(error: BaseException | None) -> str:
-    """FILE:LINE of the program's innermost frame that the error, or else its cause, has passed; empty if none."""
+    """FILE:LINE of the program's innermost frame that the error, or else its cause, has passed; empty if none. An
+    installed package counts only if there is nothing else, since it is mostly a library that the program has called."""
     if error is None:
         return ""
-    return next(_places(reversed(list(walk_tb(error.__traceback__)))), "") or raising_place(error.__cause__)
+    places = _places(reversed(list(walk_tb(error.__traceback__))))
+    return min(places, key=lambda place: "-packages" in place, default="") or raising_place(error.__cause__)
 
 
 def raising_module(error: BaseException) -> str:

@@ -79,11 +79,12 @@ def field_error(
         message, extensions["code"] = f"Cannot return null for non-nullable field {path[-1]}.", "null_value"
     elif isinstance(error, NotFinite):
         message, extensions["code"] = "Float cannot represent a number that is not finite", "not_finite"
-    if path and _is_defect(error, extensions["code"]):
+    if _is_defect(error, extensions["code"]):
+        what = f"the field {'.'.join(map(str, path))}" if path else "an operation"
         named = message if isinstance(error, GraphQLError) else ""
         if not is_admins:
             message, extensions = "internal error", {"code": INTERNAL}
-        extensions["id"] = report_mistake(_log, f"the field {'.'.join(map(str, path))}", error, named)
+        extensions["id"] = report_mistake(_log, what, error, named)
     entry = GraphQLError(message, nodes or None, path=list(path) or None).formatted
     entry["extensions"] = extensions
     return entry

@@ -70,18 +70,20 @@ cdef class BackendRuns(BackendFields):
     cdef object run_inner(self, session, language, text, function, tuple arguments, dict named):
         cdef double began_s = perf_counter()
         cdef int depth = self.program_depth
-        self.program_depth = -1
+        cdef Statement outer = self.statement
+        cdef long long rows = 0, outer_rows = outer.rows
+        self.program_depth, outer.rows = -1, 0
         try:
             result = function(*arguments, **named)
+            if language == "sql":
+                rows = getattr(result, "row_count", outer.rows)
         except Exception as error:
             self._note_inner_in_full(session, language, text, perf_counter() - began_s, 0, error)
             raise
         finally:
-            self.program_depth = depth
-        if language != "sql":
-            self.note_inner(session, language, text, perf_counter() - began_s, 0)
-        elif result is not None:     # else it has given up, and runs again in another way
-            self.note_inner(session, language, text, perf_counter() - began_s, getattr(result, "row_count", 0))
+            self.program_depth, outer.rows = depth, outer_rows
+        if result is not None or language != "sql":          # else it has given up, and runs again in another way
+            self.note_inner(session, language, text, perf_counter() - began_s, rows)
         return result
 
     cpdef int note_inner(self, session, language, text, double duration_s, long long rows) except -1:
