@@ -76,6 +76,7 @@ nav:
       - guides/import-export.md
       - guides/app.md
       - guides/migrations.md
+      - guides/dev.md
       - guides/jobs.md
       - guides/types.md
       - guides/routes.md

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from phantomdb.core.database import Database
 
 KEYS = FOLDER / "keys"
+SCHEMA_DELAY_S = 0.3  # the requests that have waited for the reload come first
 NOT_STARTED = "the App has not started; the terminal of `phantomdb dev` says why"
 
 
@@ -94,7 +95,7 @@ def _admins_key() -> str:
 def _begin(project: Project, database: Database) -> None:
     history = database.queries.shared(Backends).history
     history.trace = display.Requests(history.trace)
-    threading.Thread(target=_write_schema, args=(project, database), name="phantomdb-schema", daemon=True).start()
+    threading.Timer(SCHEMA_DELAY_S, _write_schema, (project, database)).start()
 
 
 def _write_schema(project: Project, database: Database) -> None:
