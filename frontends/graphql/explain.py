@@ -2,7 +2,8 @@
 
     {"explain": {"flight": {"node": "Nested Loop (left)", "rows": 100, "timeMs": 0.3, "inputs": [...]}}}
 
-Each root field has one plan: the tree of the row executor's operators with their counts, or DuckDB's tree.
+Each root field has one plan: the tree of the row executor's operators with their counts, or DuckDB's tree. For the
+admin, `statements` beside `explain` has the plans of the SQL that fields in Python have run.
 """
 
 from __future__ import annotations

@@ -41,6 +41,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.frontends.responses import error_of
 from phantomdb.core.python_functions.context import run_until_committed
+from phantomdb.core.python_functions.explaining import ExplainingContext, Plans
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.live.queries import BoundQuery, LiveQuery, LiveResult
 from phantomdb.core.query.sessions.session import StalePlan
@@ -480,17 +481,21 @@ class GraphqlSession:
 
     def _explain(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
         """Runs the fields with profiling. The response has an extension with the plans."""
-        executor = self.session.executor
-        if not self.session.sees_plans:
+        executor, new_context = self.session.executor, self.session.new_context
+        inner: Plans = {}
+        if self.session.sees_plans:  # nobody else may read the App's statements
+            self.session.new_context = partial(ExplainingContext, inner)
+        else:
             cached.schema.rights.require_statistics("@explain")
         executor.profiles = []
         try:
             result = self._values(cached, operation, request, partial(_response_of, request.compiled))
             queries = {field.name: field.query for field in request.compiled.fields if field.query is not None}
             plans = explain_queries(self.session, queries, request.parameters, executor.profiles)
+            plans |= {"statements": list(inner.values())} if inner else {}
             return _response(_data_of(result), result.errors or [], plans)
         finally:
-            executor.profiles = None
+            executor.profiles, self.session.new_context = None, new_context
 
     def _values(
         self, cached: CachedSchema, operation: Operation, request: Request, use: Callable[[list[object]], T]

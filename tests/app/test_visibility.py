@@ -71,6 +71,12 @@ def fail(context: Context, how: str) -> int:
     return {"result": "secret"}[how]
 
 
+@app.query(roles=["member", "reader"])
+def mine(context: Context) -> int:
+    context.sql("SET LOCAL statement_timeout = 0")
+    return context.sql("SELECT count(*) FROM note WHERE id > ?", [100]).scalar()
+
+
 @app.function(roles=["member"])
 def crash() -> int:
     raise ValueError("secret")
@@ -238,6 +244,20 @@ def test_the_admin_sees_the_plans_of_a_role(db) -> None:
         assert "Actual Rows: 5" in str(txn.sql("EXPLAIN ANALYZE SELECT id FROM note").fetchall())
         assert "by_owner" in str(txn.graphql(EXPLAINED["query"]).extensions)
         assert txn["note"].find().explain() and txn["note"].aggregate([{"$count": "n"}]).explain()
+
+
+def test_the_admin_alone_sees_the_plans_of_a_function(db) -> None:
+    with db.transaction() as txn:
+        txn.sql("""SET LOCAL ROLE member; SET LOCAL request.jwt.claims = '{"sub": "p7"}'""")
+        for _ in range(3):  # the third takes the fast path
+            response = txn.graphql("query @explain { mine again: mine }")
+            (statement,) = response.extensions["statements"]
+            assert response.data == {"mine": 4, "again": 4}
+            assert statement["line"] == line_with("WHERE id > ?") and "by_owner" in str(statement["plan"])
+    assert not [query for query, *_ in db.sql(INNER) if "EXPLAIN" in query]
+    db.sql("ALTER TABLE note DISABLE ROW LEVEL SECURITY")
+    with db.session(role="reader") as reader:
+        assert reader.graphql("query @explain { mine }").extensions == {"explain": {}}
 
 
 def test_a_role_sees_no_plan_even_by_code_that_the_admin_calls(db, member) -> None:

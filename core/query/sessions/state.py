@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec.structs import replace
 
@@ -96,6 +96,8 @@ class SessionState(SessionFields):
     is_repeated = False  # `commits` makes the call again, after a conflict
     known_answer: bytes | None = None  # of a call whose commit cannot be deferred, for `commits` to store with it
     needs_receipt = False  # `commits` adds a row to each change, so no load may pass it by
+    explaining_depth = 0  # of the call stack, at which an EXPLAIN is the client's own
+    new_context: Callable[[Any], Any] | None = None  # makes the contexts of an App's functions, under @explain
     has_row_work = False  # the last attempt has worked on so many rows, or so long, that the next keeps writers out
     has_run_set = False  # since a server has last told its client the settings; the values may be the same
     settings: Settings
@@ -238,7 +240,7 @@ class SessionState(SessionFields):
         does not count as the client: a role may have written it, and could store the plan."""
         identity = self.identity
         is_admin = identity.is_impersonated or identity.login[1] is Role.ADMIN
-        return is_admin and identity.definer is None and not self.call_stack.depth
+        return is_admin and identity.definer is None and self.call_stack.depth == self.explaining_depth
 
     @property
     def visibility(self) -> Hashable:
