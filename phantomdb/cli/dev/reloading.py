@@ -11,6 +11,7 @@ import os
 import signal
 import socket
 import sys
+import threading
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from multiprocessing import forkserver
@@ -36,7 +37,7 @@ QUIET_MS, GATHER_MS, LOOK_MS = (
     300,
     100,
 )  # that end a group of changes; its longest time; between looks at the server
-END_S = 1.0  # for the running requests; then the process is killed, which loses no commit
+END_S = 0.5  # for the running requests; then the process is killed, which loses no commit
 
 
 class Project(NamedTuple):
@@ -66,9 +67,10 @@ def reload_until_stopped(project: Project, port: int, also_watched: Sequence[Pat
     """Returns after Ctrl-C, SIGTERM or SIGHUP. Raises InvalidArgument, and OSError if the port is taken."""
     parts_of_name(project.app_name)  # no save could mend it
     named = [path.resolve() for path in also_watched]
-    for number in signal.SIGTERM, signal.SIGHUP:
-        signal.signal(number, signal.default_int_handler)
-    with suppress(KeyboardInterrupt), listen(HOST, port) as listener, _fork_server(), ExitStack() as running:
+    with listen(HOST, port) as listener, _fork_server(), ExitStack() as running:
+        stop = threading.Event()  # an exception could come between a fork and the note of its process
+        for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
+            signal.signal(number, lambda *_: stop.set())
         server: BaseProcess | None = None
         is_first = True
         # The first timeout starts the server, so that no save falls between its imports and the watch.
@@ -80,6 +82,7 @@ def reload_until_stopped(project: Project, port: int, also_watched: Sequence[Pat
             debounce=GATHER_MS,
             rust_timeout=LOOK_MS,
             yield_on_timeout=True,
+            stop_event=stop,
             ignore_permission_denied=True,
         ):
             if changes:
@@ -98,10 +101,12 @@ def reload_until_stopped(project: Project, port: int, also_watched: Sequence[Pat
 def _fork_server() -> Iterator[None]:
     """Left alone, it would outlive the command by the time of Python's shutdown."""
     forkserver.set_forkserver_preload(PRELOADED)
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # which it inherits, so that Ctrl-C cannot break its imports
+    forkserver.ensure_running()
     try:
         yield
     finally:
-        forkserver._forkserver._stop()  # type: ignore[attr-defined]
+        os.kill(forkserver._forkserver._forkserver_pid, signal.SIGKILL)  # type: ignore[attr-defined]
 
 
 @contextmanager
