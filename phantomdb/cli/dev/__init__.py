@@ -14,6 +14,7 @@ from typing import Annotated
 import typer
 
 from phantomdb.cli.declared import AllHelp, with_options
+from phantomdb.cli.dev.project import Project
 from phantomdb.server.options import ServerOptions
 
 
@@ -36,6 +37,6 @@ def dev(
     limits: ServerOptions,
 ) -> None:
     """Develop an App: migrate, serve, reload on a change, and show each request."""
-    from phantomdb.cli.dev.reloading import Project, reload_until_stopped
+    from phantomdb.cli.dev.reloading import reload_until_stopped
 
     reload_until_stopped(Project(app_name, schema, role, limits), port, watch or ())

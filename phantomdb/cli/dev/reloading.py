@@ -17,19 +17,14 @@ from contextlib import ExitStack, contextmanager, suppress
 from multiprocessing import forkserver
 from multiprocessing.process import BaseProcess
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
 
 import watchfiles
 
 from phantomdb.cli.dev.display import say
+from phantomdb.cli.dev.project import FOLDER, HOST, Project
 from phantomdb.server.apps import parts_of_name
 from phantomdb.server.listening import listen
 
-if TYPE_CHECKING:
-    from phantomdb.server.options import ServerOptions
-
-HOST = "127.0.0.1"
-FOLDER = Path(".phantomdb")  # all that the command stores
 SUFFIXES = ".py", ".sql", ".graphql", ".env"
 PRELOADED = ["phantomdb.cli.dev.preloaded"]
 QUIET_MS, GATHER_MS, LOOK_MS = (
@@ -38,15 +33,6 @@ QUIET_MS, GATHER_MS, LOOK_MS = (
     100,
 )  # that end a group of changes; its longest time; between looks at the server
 END_S = 0.5  # for the running requests; then the process is killed, which loses no commit
-
-
-class Project(NamedTuple):
-    """What the command line says."""
-
-    app_name: str
-    schema: Path
-    role: str | None
-    options: ServerOptions
 
 
 class _Sources(watchfiles.DefaultFilter):

@@ -17,7 +17,7 @@ from starlette.responses import JSONResponse
 
 from phantomdb.app.app import App
 from phantomdb.cli.dev import databases, display
-from phantomdb.cli.dev.reloading import FOLDER, HOST, Project
+from phantomdb.cli.dev.project import FOLDER, HOST, Project
 from phantomdb.cli.graphql import introspected
 from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import DatabaseClosed, PhantomError
