@@ -141,7 +141,8 @@ def _call_after_commit(call: partial[object]) -> None:
 
 def call_with_context(session: Session, function: Callable[[Context], T], *, may_write: bool) -> T:
     """Calls a function with a context of the session's open transaction."""
-    state, context = session.transaction_state, (session.new_context or Context)(session)
+    state, new_context = session.transaction_state, session.new_context
+    context = Context(session) if new_context is None else cast("Context", new_context(session))
     was_read_only, state.is_read_only = state.is_read_only, state.is_read_only or not may_write
     outer_guards, session.savepoint_guards = session.savepoint_guards, context._guards
     backend = session.backend

@@ -53,7 +53,6 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Sequence as SequenceObject
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.catalog.work import PutOff
-    from phantomdb.core.python_functions.context import Context
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.known_fields import KnownFields
     from phantomdb.core.query.repetition import Repetition
@@ -98,7 +97,7 @@ class SessionState(SessionFields):
     known_answer: bytes | None = None  # of a call whose commit cannot be deferred, for `commits` to store with it
     needs_receipt = False  # `commits` adds a row to each change, so no load may pass it by
     explaining_depth = 0  # of the call stack, at which an EXPLAIN is the client's own
-    new_context: Callable[..., Context] | None = None  # makes the contexts of an App's functions, under @explain
+    new_context: Callable[..., object] | None = None  # makes the contexts of an App's functions, under @explain
     has_row_work = False  # the last attempt has worked on so many rows, or so long, that the next keeps writers out
     has_run_set = False  # since a server has last told its client the settings; the values may be the same
     settings: Settings
