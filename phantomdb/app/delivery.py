@@ -233,7 +233,10 @@ class Delivery(Worker):
             self._store_surely(session, None, partial(self._handler.record, session, entry.id, entry.row_key, failure))
 
     def _call(self, session: ProgramSession, change: Change) -> None:
-        call_with_context(session, lambda context: require_run(self._handler.function(context, change)), may_write=True)
+        def call(context: Context) -> None:
+            require_run(self._handler.function(context, change))
+
+        session.run_routine(partial(call_with_context, session, call, may_write=True))
 
     def _attempt(
         self,

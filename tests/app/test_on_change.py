@@ -69,6 +69,23 @@ def test_a_handler_gets_each_change_in_order_also_those_from_while_it_was_away(t
     phantomdb.open(tmp_path / "db", app=app, read_only=True).close()
 
 
+@pytest.mark.parametrize("text", ["INSERT INTO seen (name) VALUES ('undone'), (1 / 0)", "COMMIT", "ROLLBACK"])
+def test_a_handler_goes_on_after_the_error_of_a_statement(text: str) -> None:
+    app = phantomdb.App()
+
+    @app.on_change("item", retries=0)
+    def catch(context: Context, change: Change) -> None:
+        context.sql("INSERT INTO seen (name) VALUES ('before')")
+        with pytest.raises(phantomdb.PhantomError):
+            context.sql(text)
+        context.sql("INSERT INTO seen (name) VALUES ('after')")
+
+    with phantomdb.open(":memory:", app=app) as db:
+        db.sql(f"{SCHEMA}; INSERT INTO item VALUES (1, 'a')")
+        app.wait_until_idle(db, PATIENCE_S)
+        assert db.sql("SELECT name FROM seen ORDER BY n").fetchall() == [("before",), ("after",)]
+
+
 def test_a_handler_waits_for_its_database_and_follows_a_table_that_is_replaced() -> None:
     app, _ = copying(database="shop")
     with phantomdb.open(":memory:", app=app) as db:
