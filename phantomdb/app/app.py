@@ -12,7 +12,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from datetime import timedelta
 from functools import cached_property
@@ -354,8 +354,16 @@ class App:
             return
         since = database.timestamp  # other nodes go on writing, and a backfill has not seen what comes after it
         if self._migrations:
-            list(migrate(database, self._migrations))
+            list(self._migrate(database, self._migrations))
         lifecycle.prepare(self._queues, database, since if self._migrations else 0)
+
+    def _migrate(self, database: AnyDatabase, files: Sequence[Migration]) -> Iterator[Migration]:
+        """Applies what is pending. The jobs are defined first, so that a file can enqueue them in any database."""
+        for job in self._jobs.values():
+            if job.database is None:
+                with database.session() as session:
+                    job.define(session, is_handler=False)
+        return migrate(database, files)
 
     @contextmanager
     def running(self, database: Database, catch_up: CatchUp | None = None) -> Iterator[None]:

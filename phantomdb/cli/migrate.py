@@ -40,7 +40,7 @@ def migrate(
             for migration in migrations.mark_applied(database, files, mark_applied):
                 typer.echo(f"marked {migration.name}")
         elif not check:
-            for migration in migrations.migrate(database, files):
+            for migration in app._migrate(database, files):
                 typer.echo(f"applied {migration.name}")
         left = migrations.pending(database, files)
     for migration in left:

@@ -9,12 +9,13 @@ from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
+from uuid import UUID, uuid4
 
 import pytest
 from pydantic import BaseModel, Field, SecretStr
 
 import phantomdb
-from phantomdb import AnySession, AsyncSession, Context, errors
+from phantomdb import UNSET, AnySession, AsyncSession, Context, Unset, errors
 from phantomdb.app.jobs import worker
 from phantomdb.app.jobs.schedule import Schedule
 from tests.support.waiting import PATIENCE_S, until
@@ -195,6 +196,77 @@ def test_rows_of_sql_and_of_an_awaited_client_are_run_and_one_that_does_not_fit_
         INSERT INTO job.queue (name, run_at) VALUES ('run', 'infinity')""")
     assert done(db) == ["remote", "sql"]
     assert "ValidationError" in db.sql("SELECT error FROM job.queue WHERE failed_at IS NOT NULL").scalar()
+
+
+def test_the_transaction_of_one_task_has_only_its_own_writes() -> None:
+    app, late = phantomdb.App(), []
+
+    @app.job(retries=0)
+    async def gathering(db: AsyncSession) -> None:
+        async def add(name: str) -> None:
+            await db.sql("INSERT INTO name VALUES (?)", [name])
+
+        async def block(name: str) -> None:
+            async with db.transaction():
+                await asyncio.gather(add(name), add(f"{name} in a task"))
+                late.append(asyncio.create_task(add(f"{name} afterwards")))
+                if name == "undone":
+                    raise ValueError
+
+        await asyncio.gather(block("undone"), add("outside"), block("kept"), return_exceptions=True)
+        late[:] = await asyncio.gather(*late, return_exceptions=True)
+
+    with phantomdb.open(":memory:", app=app) as db:
+        db.sql("CREATE TABLE name (text text)")
+        app.enqueue(db, gathering)
+        app.wait_until_idle(db, PATIENCE_S)
+        assert column(db, "SELECT text FROM name WHERE text <> 'kept afterwards' ORDER BY 1") == [
+            "kept",
+            "kept in a task",
+            "outside",
+        ]
+        assert isinstance(late[0], errors.TransactionClosed)
+
+
+class Patch(BaseModel):
+    note: str | None = None
+    phone: str | Unset | None = UNSET
+
+
+class Stamped(BaseModel):
+    id: UUID = Field(default_factory=uuid4)
+
+
+def test_what_was_left_out_of_the_arguments_stays_so() -> None:
+    app, got, stamped = phantomdb.App(), [], Stamped()
+
+    @app.job
+    def apply(db: AnySession, patch: Patch, title: str | Unset | None = UNSET) -> None:
+        got.append((patch.model_dump(exclude_unset=True), patch.phone, title))
+
+    @app.job
+    def keep(db: AnySession, value: Stamped) -> None:
+        got.append(value)
+
+    with phantomdb.open(":memory:", app=app) as db:
+        app.enqueue(db, apply, patch=Patch(note=None), title=UNSET)
+        app.wait_until_idle(db, PATIENCE_S)
+        app.enqueue(db, keep, value=stamped)
+        app.wait_until_idle(db, PATIENCE_S)
+    assert got == [({"note": None}, UNSET, UNSET), stamped]
+
+
+def test_a_migration_enqueues_in_a_new_database(tmp_path: Path) -> None:
+    (tmp_path / "1.sql").write_text("CREATE TABLE filled (n int); INSERT INTO job.queue (name) VALUES ('fill')")
+    app = phantomdb.App(migrations=tmp_path)
+
+    @app.job
+    def fill(db: AnySession) -> None:
+        db.sql("INSERT INTO filled VALUES (1)")
+
+    with phantomdb.open(":memory:", app=app) as db:
+        app.wait_until_idle(db, PATIENCE_S)
+        assert column(db, "SELECT n FROM filled") == [1]
 
 
 def test_jobs_outlast_a_backup_and_wait_for_a_release_that_knows_them(db: phantomdb.Database, tmp_path: Path) -> None:

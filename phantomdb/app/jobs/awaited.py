@@ -6,12 +6,14 @@ import asyncio
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import Future
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
+from contextvars import ContextVar
 from functools import partial
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Concatenate, ParamSpec, Self, TypeVar
 
 from phantomdb.core.errors import TransactionClosed
+from phantomdb.core.errors.statements import InvalidTransactionState
 from phantomdb.core.methods import QueryMethods
 from phantomdb.core.support.signatures import like
 
@@ -55,6 +57,16 @@ class _SerialThread:
             call()
 
 
+class _Block:
+    """One `async with transaction()`."""
+
+    def __init__(self, session: AsyncSession) -> None:
+        self.session, self.is_open, self.is_committed = session, True, False
+
+
+_BLOCK: ContextVar[_Block | None] = ContextVar("block", default=None)  # tasks that are started inside inherit it
+
+
 class AsyncSession:
     """The admin's session for one async job (docs/guides/jobs.md). Its calls run one after the other in a thread, so
     the event loop never waits for the database."""
@@ -62,16 +74,30 @@ class AsyncSession:
     def __init__(self, session: ProgramSession) -> None:
         self._session, self._is_open = session, True
         self._thread: _SerialThread | None = None  # from the first call on
+        self._turn = asyncio.Lock()  # held by an open block, since the session has only one transaction
 
     async def call(
         self, function: Callable[Concatenate[ProgramSession, P], T], /, *arguments: P.args, **named: P.kwargs
     ) -> T:
         """Awaits `function(session, ...)` in the thread, with the blocking session: for run(), collections, keys and
         all else. Cancelling it ends its running statement."""
+        work = partial(function, self._session, *arguments, **named)
+        async with nullcontext() if self._is_in_block() else self._turn:
+            return await self._run(work)
+
+    def _is_in_block(self) -> bool:
+        """Whether the calling task takes part in the open transaction."""
+        if (block := _BLOCK.get()) is None or block.session is not self or block.is_committed:
+            return False
+        if not block.is_open:
+            raise TransactionClosed("this task was started in a transaction that has ended")
+        return True
+
+    async def _run(self, work: Callable[[], T]) -> T:
         if not self._is_open:
             raise TransactionClosed("the session of a job ends when the job returns")
         self._thread = self._thread or _SerialThread()
-        future = self._thread.submit(partial(function, self._session, *arguments, **named))
+        future = self._thread.submit(work)
         try:
             return await asyncio.wrap_future(future)
         except asyncio.CancelledError:
@@ -95,14 +121,25 @@ class AsyncSession:
 
     @asynccontextmanager
     async def transaction(self, *, isolation: Isolation = "serializable") -> AsyncIterator[Self]:
-        """A block whose calls of this session commit together. Its end may raise RetryableConflict."""
-        transaction = await self.call(lambda session: session.transaction(isolation=isolation))
-        try:
-            yield self
-            await self.call(lambda _: transaction.commit())
-        finally:
-            if transaction.is_open:
-                await self.call(lambda _: transaction.rollback())
+        """A block whose calls of this session commit together, with those of the tasks that it starts. The calls of
+        other tasks wait for its end, which may raise RetryableConflict."""
+        if self._is_in_block():
+            raise InvalidTransactionState("there is already a transaction in progress")
+        async with self._turn:
+            token = _BLOCK.set(block := _Block(self))
+            try:
+                transaction = await self._run(partial(self._session.transaction, isolation=isolation))
+                try:
+                    yield self
+                    block.is_open = False
+                    await self._run(transaction.commit)
+                    block.is_committed = True
+                finally:
+                    block.is_open = False
+                    if transaction.is_open:
+                        await self._run(transaction.rollback)
+            finally:
+                _BLOCK.reset(token)
 
     async def _end(self, give_back: Callable[[], T]) -> T:
         """Calls `give_back` after all earlier calls."""

@@ -19,6 +19,7 @@ from phantomdb.core.consumers.batches import RunsSql
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.python_functions.context import Context
+from phantomdb.core.python_functions.unset import UNSET
 from phantomdb.core.python_functions.validation import hints_of
 
 R = TypeVar("R")
@@ -83,9 +84,13 @@ class Job(Queue):
         if not isinstance(delay, timedelta | None):
             raise InvalidArgument(f"delay must be a timedelta, not {delay!r}")
         try:
-            valid = self._adapter.validate_python(arguments)
-            text = self._adapter.dump_json(valid, by_alias=True, round_trip=True, warnings=False).decode()
-            read = self.arguments_of(text)
+            valid = self._adapter.validate_python({name: one for name, one in arguments.items() if one is not UNSET})
+            for exclude_unset in True, False:  # a field that was left out stays so, unless its default would be another
+                dumped = self._adapter.dump_json(
+                    valid, by_alias=True, exclude_unset=exclude_unset, round_trip=True, warnings=False
+                )
+                if (read := self.arguments_of(text := dumped.decode())) == valid:
+                    break
         except ValidationError as error:
             problems = [f"{'.'.join(map(str, one['loc']))}: {one['msg']}" for one in error.errors()]
             raise InvalidArgument(f"{self.name} cannot be enqueued: {'; '.join(problems[:5])}") from None

@@ -23,6 +23,7 @@ from phantomdb.protocol.errors import ConnectionLost, Overloaded, TransactionLos
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.methods import ProgramSession
+    from phantomdb.interface import AnySession
 
 # Row security without a policy keeps the rows from all but the admin.
 TABLES = """CREATE SCHEMA IF NOT EXISTS job;
@@ -83,7 +84,7 @@ class Queue:
         if self.database is not None and (type(self.database) is not str or not self.database):
             raise InvalidArgument(f"database must be a name, not {self.database!r}")
 
-    def define(self, session: ProgramSession, *, is_handler: bool) -> None:
+    def define(self, session: AnySession, *, is_handler: bool) -> None:
         """Creates the tables unless they exist, and lets the queue take this name."""
 
         def define(_transaction: object) -> None:

@@ -16,7 +16,6 @@ from hashlib import sha256
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from phantomdb.app.migrations import migrate
 from phantomdb.cli.dev.display import say
 from phantomdb.core.database import Database
 
@@ -61,7 +60,7 @@ def _step(source: Path, target: Path, app: App, files: Sequence[Migration]) -> N
         before.checkpoint(scratch := _emptied(source.parent), link=True)
     with Database(scratch) as database:
         app.install(database.queries)  # a definition may use its functions
-        list(migrate(database, files))
+        list(app._migrate(database, files))
     scratch.rename(target)
 
 

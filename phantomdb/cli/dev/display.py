@@ -56,7 +56,7 @@ class Requests:
     def __call__(self, statement: Statement, session: Watched, backend: Origin) -> None:
         if self._further is not None:
             self._further(statement, session, backend)
-        if backend.protocol == "embedded":
+        if backend.protocol in ("embedded", "job"):
             statement.place = statement.place or calling_place()
             if not statement.place:  # the server's own work
                 return
