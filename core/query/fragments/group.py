@@ -213,8 +213,13 @@ class GroupQueries(QueryEngine):
 
     def _executor(self, only: str | None) -> QueryExecutor:
         """Returns an executor with all that it needs of a session for a portable plan."""
-        settings = SimpleNamespace(only_executor=only)
-        session = SimpleNamespace(engine=self, name="", cancellation=context.current().cancellation, settings=settings)
+        session = SimpleNamespace(
+            engine=self,
+            name="",
+            cancellation=context.current().cancellation,
+            settings=SimpleNamespace(only_executor=only),
+            call_stack=SimpleNamespace(reads=None),  # the node that has sent the fragment notes them
+        )
         return QueryExecutor(cast("SessionState", session), self._prepared)
 
 

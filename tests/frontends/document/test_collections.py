@@ -350,14 +350,14 @@ def test_a_change_stream_ends_with_the_name_of_its_collection(db: phantomdb.Data
 def test_a_renaming_comes_after_the_changes_before_it_whoever_is_late(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, late: str
 ) -> None:
-    def held_up(reader: hub._Reader) -> object:
+    def held_up(reader: hub.FeedReader) -> object:
         if (batch := next_batch(reader)) is None and is_armed.is_set():
             is_held.set()
             is_renamed.wait(PATIENCE_S)
         return batch
 
-    next_batch, (is_armed, is_held, is_renamed) = hub._Reader.next, [threading.Event() for _ in range(3)]
-    monkeypatch.setattr(hub._Reader, "next", held_up)
+    next_batch, (is_armed, is_held, is_renamed) = hub.FeedReader.next, [threading.Event() for _ in range(3)]
+    monkeypatch.setattr(hub.FeedReader, "next", held_up)
     order = db.collection("order")
     order.insert_one({"_id": 0})
     with order.watch(max_await_time_ms=0) as stream:
