@@ -27,8 +27,10 @@ LEFT_OPEN = {
     "a second database": "other = phantomdb.open(directory + '2'); other.kv.put(b'a', b'b')",
     "a cycle": "class Node: pass\nnode = Node(); node.self = node; node.db = db; node.rows = db.kv.scan(); del db",
     "dead cycles": """
-        import gc
+        import gc, logging
         from phantomdb.core.filesystems import MemoryFileSystem
+        # The background thread reports the failing disk below, if it looks before its database is collected.
+        logging.getLogger("phantomdb.storage").addFilter(lambda record: not record.msg.startswith("cannot write"))
         def leave(i):
             dying = phantomdb.open("/db", file_system=MemoryFileSystem(), memtable_bytes=1 << 20)
             dying.kv.write([(b"%04d" % j, b"value" * 30) for j in range(600)])
