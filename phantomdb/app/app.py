@@ -359,9 +359,9 @@ class App:
 
     def _migrate(self, database: AnyDatabase, files: Sequence[Migration]) -> Iterator[Migration]:
         """Applies what is pending. The jobs are defined first, so that a file can enqueue them in any database."""
-        for job in self._jobs.values():
-            if job.database is None:
-                with database.session() as session:
+        with database.session() as session:
+            for job in self._jobs.values():
+                if job.database is None or job.database == session.sql("SELECT current_database()").scalar():
                     job.define(session, is_handler=False)
         return migrate(database, files)
 

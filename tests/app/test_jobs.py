@@ -256,11 +256,12 @@ def test_what_was_left_out_of_the_arguments_stays_so() -> None:
     assert got == [({"note": None}, UNSET, UNSET), stamped]
 
 
-def test_a_migration_enqueues_in_a_new_database(tmp_path: Path) -> None:
+@pytest.mark.parametrize("database", [None, "main"])
+def test_a_migration_enqueues_in_a_new_database(tmp_path: Path, database: str | None) -> None:
     (tmp_path / "1.sql").write_text("CREATE TABLE filled (n int); INSERT INTO job.queue (name) VALUES ('fill')")
     app = phantomdb.App(migrations=tmp_path)
 
-    @app.job
+    @app.job(database=database)
     def fill(db: AnySession) -> None:
         db.sql("INSERT INTO filled VALUES (1)")
 
