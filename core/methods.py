@@ -268,7 +268,7 @@ class SessionMethods(QueryMethods, ChangeMethods["ChangeStream", "ConsumerStream
     def subscribe(
         self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
     ) -> Subscription[GraphqlResponse]:
-        """Begins a GraphQL subscription, and yields its responses like live() (docs/data/graphql-subscriptions.md).
+        """Begins a GraphQL subscription, and yields its responses like live() (docs/data/graphql-queries.md).
         Raises GraphqlFailed if it is refused. An error that ends it later is its last response."""
         begun: Subscription[GraphqlResponse] = self.frontend("graphql").subscribe(text, variables, operation_name)
         return begun
