@@ -370,7 +370,7 @@ class Database(Resource, SessionMethods):
         return counts
 
     def _verify_files(self, progress: Callable[[str, int, int], None] | None) -> dict[str, int]:
-        from phantomdb.core.maintenance import verify_store
+        from phantomdb.core.storage.verification import verify_store
 
         return verify_store(self.store, progress)
 

@@ -8,7 +8,8 @@ from collections import Counter
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.sessions.backend_runs import TEXT_MAX, Statement
-from phantomdb.core._ext.sessions.statement_statistics import HistoryFields, StatementStatistics, unclaimed
+from phantomdb.core._ext.sessions.statement_statistics import HistoryFields, StatementStatistics
+from phantomdb.core.support.traffic import unclaimed
 from phantomdb.core.errors import ForkedProcess
 
 if TYPE_CHECKING:

@@ -26,7 +26,7 @@ from phantomdb.core.storage.timestamps import clock_ts
 from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:
-    from phantomdb.core.backups.files import Commit, Write
+    from phantomdb.core.backups.commits import Commit, Write
     from phantomdb.core.storage.store import LocalStore
 
 PAIR_BYTES = 50  # what a write counts besides its key and value

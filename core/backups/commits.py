@@ -17,8 +17,10 @@ from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.sharding.changes import BATCH_BYTES_MAX, Changes
 
 if TYPE_CHECKING:
-    from phantomdb.core.backups.files import Commit, Write
     from phantomdb.core.storage.store import LocalStore
+
+Write = tuple[bytes, bytes | None, bytes | None]  # as feed.Change
+Commit = tuple[int, list[tuple[int, list[Write]]]]  # its timestamp, and its writes by keyspace
 
 # The others mean nothing outside their server or cluster.
 KEYSPACES: Final = (CATALOG_PREFIX, KV_PREFIX, ROWS_PREFIX)

@@ -12,6 +12,7 @@ import lz4.frame
 import msgspec
 
 from phantomdb.core._ext.storage.hashing import crc32c_of
+from phantomdb.core.backups.commits import Commit
 from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.options import StoredValue
 from phantomdb.core.storage.stored_options import StoredOptions
@@ -30,8 +31,6 @@ _NAME = re.compile(
     r"([0-9a-f]{16})-(base|part|changes|claim)-(\d{20})-(\d{20})-(\d{1,12})-(\d{1,12})(\.tmp)?", re.ASCII
 )
 
-Write = tuple[bytes, bytes | None, bytes | None]  # as feed.Change
-Commit = tuple[int, list[tuple[int, list[Write]]]]  # its timestamp, and its writes by keyspace
 
 
 class Label(msgspec.Struct):

@@ -15,7 +15,8 @@ from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core.backups.archive import Archive
 from phantomdb.core.backups.backlog import Backlog, redo
 from phantomdb.core.backups.contents import Contents, shown
-from phantomdb.core.backups.files import BACKLOG_RUN, Changes, Commit, File, Head, Label, Part, read
+from phantomdb.core.backups.commits import Commit
+from phantomdb.core.backups.files import BACKLOG_RUN, Changes, File, Head, Label, Part, read
 from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NewerFormat, SnapshotTooOld
 from phantomdb.core.options import Options, StoredValue
 from phantomdb.core.storage.building import building, discard, new_store, write_api_keys

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from phantomdb.core.backups.ages import Ages
 from phantomdb.core.backups.archive import Archive, claim
 from phantomdb.core.backups.backlog import Backlog, backlog_of, commit_bytes
-from phantomdb.core.backups.commits import Commits, snapshot_of
+from phantomdb.core.backups.commits import Commit, Commits, snapshot_of
 from phantomdb.core.backups.contents import Contents
 from phantomdb.core.backups.continuation import admit, commits_after
 from phantomdb.core.backups.files import (
@@ -21,7 +21,6 @@ from phantomdb.core.backups.files import (
     CHANGES,
     PART,
     Changes,
-    Commit,
     File,
     Head,
     Label,

@@ -67,7 +67,6 @@ from phantomdb.core.storage.tree import (
 )
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.search.pieces import PieceCache
     from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
     from phantomdb.core._ext.storage.replicas.replication import Replica
 
@@ -93,9 +92,9 @@ def open_tables_max(options: Options) -> int:
 
 
 class StoreEngine(Engine):
-    """An engine, with the cache that the first search of texts or vectors gives it (core/_ext/search/pieces.pyx)."""
+    """An engine, with a slot for a cache of decoded entries, which its user fills and which ends with the store."""
 
-    piece_cache: PieceCache | None = None
+    piece_cache: object | None = None
 
 
 class StoreFiles:

@@ -17,22 +17,11 @@ from collections.abc import Callable
 from phantomdb.core.errors import unless_exiting
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.support.budgets import is_spent, refusal
-from phantomdb.core.support.stopping import thread
+from phantomdb.core.support.stopping import Cancellable
 from phantomdb.core.support.watchdog import watch
 
 
-def running_cancellation() -> Cancellation | None:
-    """The cancellation of the statement that the calling thread runs."""
-    running = getattr(thread.check, "__self__", None)
-    return running if isinstance(running, Cancellation) else None
-
-
-def has_deadline() -> bool:
-    """Whether the statement that the calling thread runs has a timeout."""
-    return (running := running_cancellation()) is not None and running.deadline is not None
-
-
-class Cancellation:
+class Cancellation(Cancellable):
     """The cancellation of one statement. `timeout_s` counts from now; None: no limit. `within`: an outer cancellation,
     which applies until left() is called."""
 

@@ -12,6 +12,20 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 
+class Cancellable:
+    """Work whose bound method is `thread.check`, and which wakes a waiting thread when it is cancelled. `deadline` is a
+    time.monotonic(), or None."""
+
+    __slots__ = ()
+    deadline: float | None
+
+    def add(self, callback: Callable[[], None]) -> None:
+        raise NotImplementedError
+
+    def remove(self, callback: Callable[[], None]) -> None:
+        raise NotImplementedError
+
+
 class _Thread(threading.local):
     """The hooks of one thread. `check` raises if the work of this thread must stop. `on_wait` gets True when a wait
     begins, and False when it ends; it must not block. `step_aside` is set while other requests wait for this one.
@@ -31,6 +45,12 @@ def check() -> None:
     """Raises if the work of the calling thread must stop."""
     if thread.check is not None:
         thread.check()
+
+
+def running_work() -> Cancellable | None:
+    """The work that the calling thread does, if another thread can cancel it."""
+    running = getattr(thread.check, "__self__", None)
+    return running if isinstance(running, Cancellable) else None
 
 
 def step_aside() -> None:

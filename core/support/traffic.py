@@ -10,8 +10,6 @@ from typing import TypeVar
 
 from msgspec import Struct
 
-from phantomdb.core._ext.sessions.statement_statistics import unclaimed
-
 T = TypeVar("T")
 
 
@@ -30,6 +28,7 @@ class _Thread(local):
 
 
 _thread = _Thread()
+unclaimed: dict[int, Traffic] = {}  # by thread, since its last statement ended
 
 
 def note(groups: Iterable[int], size: int, trips: int = 1) -> None:

@@ -35,7 +35,7 @@ def stats(directory: Path, *, as_json: bool) -> None:
 
 def verify(directory: Path, *, as_json: bool) -> None:
     """Reports each damage on a line of standard error, and then exits with status 1."""
-    from phantomdb.core.maintenance import verify as verify_database
+    from phantomdb.core.storage.verification import verify as verify_database
 
     started = time.monotonic()
     problems: list[PhantomError] = []
@@ -62,7 +62,7 @@ def verify(directory: Path, *, as_json: bool) -> None:
 
 
 def repair(directory: Path, *, as_json: bool) -> None:
-    from phantomdb.core.maintenance import repair as repair_database
+    from phantomdb.core.storage.repair import repair as repair_database
 
     with progress("repairing") as report:
         summary = repair_database(directory, progress=report)

@@ -13,7 +13,8 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import CorruptionError, FileAlreadyExists, FileMissing, StorageError
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
-from phantomdb.core.maintenance import repair, verify
+from phantomdb.core.storage.repair import repair
+from phantomdb.core.storage.verification import verify
 from phantomdb.core.roles import Role
 from phantomdb.core.support.temporary import TemporaryFolder
 from phantomdb.server import keys
@@ -138,7 +139,8 @@ def test_export_writes_through_symlinks_and_pipes_and_spares_other_files(tmp_pat
 
 KILLED = """
 import os, signal, phantomdb
-from phantomdb.core.maintenance import repair, verify
+from phantomdb.core.storage.repair import repair
+from phantomdb.core.storage.verification import verify
 from phantomdb.core.roles import Role
 from phantomdb.core.support.temporary import TemporaryFolder
 db = phantomdb.open({folder!r}, temporary_folder={temporary!r})

@@ -20,7 +20,8 @@ from phantomdb.core.errors import (
     StorageError,
 )
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
-from phantomdb.core.maintenance import repair, verify
+from phantomdb.core.storage.repair import repair
+from phantomdb.core.storage.verification import verify
 from tests.support.storage.disks import (
     PARTITIONS,
     build,

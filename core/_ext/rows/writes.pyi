@@ -15,9 +15,6 @@ def begin(engine: Engine, serializable: bool, limit_bytes: int, version: bytes, 
     """A new transaction whose commit fails if the table definition at the internal key `fence` has changed. None: the
     catalog's version differs from `version`."""
 
-def write_all(engine: Engine, prefix: int, operations: bytes, pairs: Iterable[tuple[Buffer, Buffer | None]]) -> None:
-    """Commits encoded operations, then the pairs, as one batch too large for the memtables. It never conflicts."""
-
 class LoneChanges:
     """Runs the autocommit changes of one session, one after the other."""
 

@@ -5,7 +5,6 @@ from libc.stdint cimport uint8_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
-from ..storage.batch cimport Operation, operation_get
 from ..storage.engine cimport Engine
 from ..storage.hashing cimport key_hash, prefix_of_hash
 from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES, key_too_long
@@ -36,27 +35,6 @@ def begin(Engine engine not None, bint serializable, size_t limit_bytes, bytes v
         core.rollback()
         return None
     return core
-
-
-def write_all(Engine engine not None, uint8_t prefix, bytes operations not None, pairs):
-    """Commits encoded operations, then the pairs, as one batch too large for the memtables. It never conflicts."""
-    cdef TransactionCore core = TransactionCore(engine, True, 0, engine.memtable_bytes * 5 // 2)
-    cdef const char *p = operations
-    cdef const char *end = p + len(operations)
-    cdef Operation operation
-    cdef int status
-    try:
-        while p != end:
-            p = operation_get(p, end, &operation)
-            status = write_set_add(core.writes, operation.kind, operation.hash_prefix, operation.key,
-                                   operation.key_size, operation.value, operation.value_size)
-            if status < 0:
-                raise_status(status)
-        for key, value in pairs:
-            core.add_write(prefix, key, value)
-        core.commit()
-    finally:
-        core.rollback()
 
 
 cdef class LoneChanges:

@@ -7,7 +7,7 @@ from cpython.pythread cimport PyThread_get_thread_ident
 from cpython.time cimport perf_counter, time
 
 from .statement_statistics cimport BackendFields, HistoryFields, StatementStatistics
-from .statement_statistics import unclaimed as _unclaimed
+from phantomdb.core.support.traffic import unclaimed as _unclaimed
 
 cdef enum:
     KEPT_CHARACTERS = 4096

@@ -5,9 +5,6 @@ from collections.abc import Callable
 from phantomdb.core.activity.history import History, Origin, Source, Statement, Watched
 from phantomdb.core.support.traffic import Traffic
 
-unclaimed: dict[int, Traffic]
-"""By thread: what it has asked of groups since its last statement ended. A fast statement is then noted in full."""
-
 class StatementStatistics:
     """Of the runs of one statement. The times are those of the runs that succeeded."""
 

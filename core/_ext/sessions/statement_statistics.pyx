@@ -13,9 +13,9 @@ from ..storage.platform cimport coarse_unix_ms, monotonic_ns
 
 from time import perf_counter
 
-# By thread: what it has asked of groups since its last statement ended (core/support/traffic.py).
-cdef dict _unclaimed = {}
-unclaimed = _unclaimed
+from phantomdb.core.support.traffic import unclaimed
+
+cdef dict _unclaimed = unclaimed     # a fast statement of a thread that is in it is noted in full
 
 
 cdef double monotonic_s() noexcept:

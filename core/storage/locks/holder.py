@@ -26,7 +26,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, RowMode, Target
 from phantomdb.core.storage.locks.table import Watchable, is_timeout, serials
-from phantomdb.core.support.stopping import check, thread
+from phantomdb.core.support.stopping import running_work, check, thread
 
 RowLock = tuple[bytes, RowMode]  # with an internal key
 HeldLock = RowLock | tuple[Target, Mode]
@@ -347,9 +347,8 @@ class LockHolder(HolderFields):
         timeout, by which it would ask for the error."""
         if not thread.may_wait or self.patience_s < LOCK_TIMEOUT_S:
             return False
-        from phantomdb.core.support.cancellation import has_deadline  # a store without queries does not load it
-
-        return not has_deadline() and all(
+        running = running_work()
+        return (running is None or running.deadline is None) and all(
             other.ident == threading.get_ident() or (other.daemon and other.name.startswith("phantomdb-"))
             for other in threading.enumerate()
         )

@@ -37,10 +37,9 @@ from phantomdb.core._ext.storage.transactions.lock_owners import Owner
 from phantomdb.core._ext.values.giving_up import WouldBlock
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, Target, described
-from phantomdb.core.support.stopping import check, thread, waiting
+from phantomdb.core.support.stopping import running_work, check, thread, waiting
 
 if TYPE_CHECKING:
-    from phantomdb.core.support.cancellation import Cancellation
 
 K = TypeVar("K")
 CHECK_S = 0.1  # interval at which a waiter checks whether it should stop
@@ -320,7 +319,7 @@ class LockTable(Watchable):
 
     def _sleep(self, request: _Request, deadline: float) -> None:
         """Returns with the answer, or at the deadline. Raises if the thread's work must stop."""
-        running = _cancellation()
+        running = running_work()
         longest_s = LONGEST_CHECK_S if running is None and thread.check is not None else inf
         if running is not None:
             running.add(request.wake)
@@ -548,14 +547,6 @@ class LockTable(Watchable):
                     reached_from[further] = request
                     pending.append(further)
         return []
-
-
-def _cancellation() -> Cancellation | None:
-    if thread.check is None:
-        return None
-    from phantomdb.core.support.cancellation import running_cancellation  # a store without queries does not load it
-
-    return running_cancellation()
 
 
 def is_timeout(conflict: RetryableConflict) -> bool:

@@ -26,7 +26,7 @@ from phantomdb.core.backups.verification import verify
 from phantomdb.core.backups.writer import Writer
 from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, SnapshotTooOld, StorageError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.maintenance import repair
+from phantomdb.core.storage.repair import repair
 from phantomdb.core.storage.history import history_of, note_home, share_history
 from tests.support.backups import back_up, keys_at, make_version_1
 from tests.support.waiting import until

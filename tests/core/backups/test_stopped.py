@@ -16,7 +16,8 @@ from phantomdb.core.backups.restore import restore
 from phantomdb.core.backups.writer import Writer
 from phantomdb.core.errors import CorruptionError, DatabaseLocked
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.maintenance import repair, verify
+from phantomdb.core.storage.repair import repair
+from phantomdb.core.storage.verification import verify
 from tests.support.backups import back_up
 
 PAIRS = {b"small": b"1", b"large": bytes(5000)}

@@ -42,8 +42,6 @@ SMALL: dict[str, Any] = {
     "block_cache_bytes": 1 << 20,
 }
 
-HAS_MAINTENANCE = importlib.util.find_spec("phantomdb.core.maintenance") is not None
-
 State = dict[bytes, bytes]
 Pair = tuple[bytes, bytes | None]
 
@@ -195,8 +193,7 @@ def check_image(image: MemoryFileSystem, options: dict[str, Any], history: Histo
         expected = {**history.states[number], b"after": b"crash"}
         db.kv.put(b"after", b"crash")
         assert state_of(db) == expected
-        if HAS_MAINTENANCE:
-            db.verify()
+        db.verify()
     finally:
         db.close()
     with phantomdb.open(ROOT, file_system=image, **options) as db:

@@ -26,7 +26,7 @@ from phantomdb.cluster.groups.map import PREFIX as NOTE_PREFIX
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.backups.backlog import Backlog, add_writes, backlog_of
-from phantomdb.core.backups.files import Write
+from phantomdb.core.backups.commits import Write
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, CONSUMERS, COUNTERS, ROWS_PREFIX, VERSION_KEY, after
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.database import Database

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.maintenance import repair
+from phantomdb.core.storage.repair import repair
 from phantomdb.core.query.copies import files, manager, writes
 from phantomdb.core.query.vector import results
 from phantomdb.core.query.vector.connections import DuckConnection
