@@ -203,7 +203,7 @@ lock upgrade: | $(VENV)/.environment
 
 clean:
 	rm -rf build dist clients/javascript/dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache asv_bench/.asv
-	find core frontends cluster tests asv_bench phantomdb -name '*.so' -delete -o -name __pycache__ -prune -exec rm -rf {} +
+	find core query frontends cluster tests asv_bench phantomdb -name '*.so' -delete -o -name __pycache__ -prune -exec rm -rf {} +
 	rm -f $(VENV)/.installed $(EXTRAS)
 
 distclean: clean

@@ -35,7 +35,7 @@ def git(*arguments: str) -> str:
 
 def commit() -> str | None:
     """The present commit, or None if code differs from it."""
-    changed = git("status", "--porcelain", "--", "asv_bench", "cluster", "core", "frontends", "phantomdb", "setup.py")
+    changed = git("status", "--porcelain", "--", ".", ":!docs", ":!tests", ":!*.md")
     return None if changed else git("rev-parse", "--short=8", "HEAD")
 
 

@@ -1,4 +1,4 @@
-"""Sessions, locks and statements of all nodes: implements Nodes of core/activity/messages.py.
+"""Sessions, locks and statements of all nodes: implements Nodes of query/activity/messages.py.
 
 The root's leader reports its lock table, and each follower the locks that it has not had to tell the leader.
 """
@@ -13,14 +13,14 @@ from msgspec import Struct
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core.activity import reports
-from phantomdb.core.activity.backends import Backends
-from phantomdb.core.activity.messages import Report
 from phantomdb.core.errors import PhantomError
+from phantomdb.query.activity import reports
+from phantomdb.query.activity.backends import Backends
+from phantomdb.query.activity.messages import Report
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.service import Transactions
-    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.query.engine import QueryEngine
 
 Q = TypeVar("Q")
 A = TypeVar("A")

@@ -1,7 +1,7 @@
 """Sequences with CACHE 1 count at the root's leader, so that their values ascend on all nodes.
 
-A follower asks for each value, or for those of many rows at once (core/catalog/sequences.py). The leader answers from a
-block in its memory, under its lease, and logs only the end of each block. Its successor begins behind that.
+A follower asks for each value, or for those of many rows at once (query/catalog/sequences.py). The leader answers from
+a block in its memory, under its lease, and logs only the end of each block. Its successor begins behind that.
 """
 
 from __future__ import annotations
@@ -14,16 +14,16 @@ from msgspec import Struct
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
-from phantomdb.core.catalog import codec
-from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import NotLeader
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import thread
+from phantomdb.query.catalog import codec
+from phantomdb.query.catalog.objects import Sequence
+from phantomdb.query.errors import QueryError
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.service import Transactions
-    from phantomdb.core.catalog.sequences import SequenceStore, Step
+    from phantomdb.query.catalog.sequences import SequenceStore, Step
 
 CACHED_DEFINITIONS = 1024
 

@@ -1,4 +1,4 @@
-"""Writes core/functions/index.py, which says where each function is defined: `python docs/make_function_index.py`.
+"""Writes query/functions/index.py, which says where each function is defined: `python docs/make_function_index.py`.
 
 The script loads every module that may define functions, and notes the module that is loading at each registration.
 """
@@ -15,14 +15,14 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from phantomdb.core.functions.registry import Overload
+    from phantomdb.query.functions.registry import Overload
 
-CORE = Path(__file__).resolve().parent.parent / "core"
-INDEX = CORE / "functions" / "index.py"
-FOLDERS = ("functions", "query/functions", "types", "indexes")
+QUERY = Path(__file__).resolve().parent.parent / "query"
+INDEX = QUERY / "functions" / "index.py"
+FOLDERS = ("functions", "system_functions", "types", "indexes")
 HEAD = '''"""Which module defines which functions, so that a statement loads only the modules that it needs.
 
-Made by `python docs/make_function_index.py`. Modules are named from phantomdb.core. FOR_OWN_TYPES has the overloads
+Made by `python docs/make_function_index.py`. Modules are named from phantomdb.query. FOR_OWN_TYPES has the overloads
 that the module of a type adds to common names such as `+`: they are loaded with that type, not at each call of `+`.
 ONLY_IN_EXTENSIONS has, by extension, the names that PostgreSQL lacks without it.
 """
@@ -34,8 +34,8 @@ from __future__ import annotations
 def definitions() -> dict[str, list[Overload]]:
     """The overloads by the module that registers them. The process must not have loaded any of these modules."""
     # The present index may be out of date, or hold the marks of a merge.
-    sys.modules["phantomdb.core.functions.index"] = SimpleNamespace(NAMES={}, FOR_OWN_TYPES={}, ONLY_IN_EXTENSIONS={})
-    registry = import_module("phantomdb.core.functions.registry")
+    sys.modules["phantomdb.query.functions.index"] = SimpleNamespace(NAMES={}, FOR_OWN_TYPES={}, ONLY_IN_EXTENSIONS={})
+    registry = import_module("phantomdb.query.functions.registry")
     found = defaultdict(list)
     register = registry.register
 
@@ -43,13 +43,13 @@ def definitions() -> dict[str, list[Overload]]:
         frame = inspect.currentframe()
         while frame.f_code.co_name != "<module>":
             frame = frame.f_back
-        found[frame.f_globals["__name__"].removeprefix("phantomdb.core.")].append(overload)
+        found[frame.f_globals["__name__"].removeprefix("phantomdb.query.")].append(overload)
         return register(overload)
 
     registry.register = noting
     for folder in FOLDERS:
-        for path in sorted((CORE / folder).rglob("[a-z]*.py")):
-            import_module(".".join(("phantomdb.core", *path.relative_to(CORE).with_suffix("").parts)))
+        for path in sorted((QUERY / folder).rglob("[a-z]*.py")):
+            import_module(".".join(("phantomdb.query", *path.relative_to(QUERY).with_suffix("").parts)))
     return found
 
 

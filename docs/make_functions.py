@@ -1,4 +1,4 @@
-"""Writes docs/reference/functions.md from the registry of core/functions: `python docs/make_functions.py`."""
+"""Writes docs/reference/functions.md from the registry of query/functions: `python docs/make_functions.py`."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from collections.abc import Iterable, Iterator
 from itertools import groupby
 from pathlib import Path
 
-from phantomdb.core.functions import registry
-from phantomdb.core.functions.registry import FunctionKind, Overload, Pattern
 from phantomdb.frontends.sql.binding.json.record_sets import POPULATING, TYPING
+from phantomdb.query.functions import registry
+from phantomdb.query.functions.registry import FunctionKind, Overload, Pattern
 
 HEAD = """# Functions and operators
 
-Made by `python docs/make_functions.py` from the registry in `core/functions`;
+Made by `python docs/make_functions.py` from the registry in `query/functions`;
 `tests/docs/test_functions_page.py` fails when it is out of date. Names, arguments and results are PostgreSQL 15's.
 Arguments in brackets may be left out. Each function has one definition, which the row executor calls. **DuckDB**
 says how the vector executor gets the same value: *own*, by a form of DuckDB's that a test compares with the definition,

@@ -25,21 +25,21 @@ if TYPE_CHECKING:
     from phantomdb.app.jobs.awaited import AsyncSession
     from phantomdb.client.database import RemoteDatabase
     from phantomdb.client.mongo import AsyncMongoClient, MongoClient
-    from phantomdb.core.database import Database
     from phantomdb.core.errors import PhantomError, RetryableConflict
     from phantomdb.core.options import Options
     from phantomdb.core.options.arguments import OptionArguments
-    from phantomdb.core.python_functions.context import Context, Row
-    from phantomdb.core.python_functions.unset import UNSET, Unset
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.query.result.table_rows import TableRow
-    from phantomdb.core.transactions import Transaction
-    from phantomdb.core.types.ranges.values import Multirange, Range
-    from phantomdb.core.values import Interval
     from phantomdb.core.version import __version__ as __version__
+    from phantomdb.embedded.database import Database
+    from phantomdb.embedded.transactions import Transaction
     from phantomdb.frontends.document.collection import Collection
     from phantomdb.frontends.graphql.limits import Limits
     from phantomdb.interface import AnyDatabase, AnySession, AnyTransaction
+    from phantomdb.query.python_functions.context import Context, Row
+    from phantomdb.query.python_functions.unset import UNSET, Unset
+    from phantomdb.query.result import Result
+    from phantomdb.query.result.table_rows import TableRow
+    from phantomdb.query.types.ranges.values import Multirange, Range
+    from phantomdb.query.values import Interval
     from phantomdb.server.route_session import RouteSession
     from phantomdb.server.users.identity import Identity
 
@@ -85,25 +85,25 @@ _MODULES = {
     "AsyncSession": "app.jobs.awaited",
     "Change": "app.delivery",
     "Collection": "frontends.document.collection",
-    "Context": "core.python_functions.context",
-    "Database": "core.database",
+    "Context": "query.python_functions.context",
+    "Database": "embedded.database",
     "Identity": "server.users.identity",
-    "Interval": "core.values",
+    "Interval": "query.values",
     "Limits": "frontends.graphql.limits",
     "MongoClient": "client.mongo",
-    "Multirange": "core.types.ranges.values",
+    "Multirange": "query.types.ranges.values",
     "Options": "core.options",
     "PhantomError": "core.errors",
-    "Range": "core.types.ranges.values",
-    "Result": "core.query.result",
+    "Range": "query.types.ranges.values",
+    "Result": "query.result",
     "RetryableConflict": "core.errors",
     "RouteSession": "server.route_session",
-    "Row": "core.python_functions.context",
-    "TableRow": "core.query.result.table_rows",
-    "Transaction": "core.transactions",
-    **dict.fromkeys(("UNSET", "Unset"), "core.python_functions.unset"),
+    "Row": "query.python_functions.context",
+    "TableRow": "query.result.table_rows",
+    "Transaction": "embedded.transactions",
+    **dict.fromkeys(("UNSET", "Unset"), "query.python_functions.unset"),
     "__version__": "core.version",
-    **{name: name for name in ("aio", "client", "core", "dbapi", "errors", "frontends", "plugin", "server", "testing")},
+    **{name: name for name in ("aio", "client", "core", "dbapi", "errors", "frontends", "plugin", "query", "server")},
 }
 
 
@@ -118,8 +118,8 @@ def open(
     has it open, CorruptionError when a file is damaged, NewerFormat when a newer version wrote it. A folder that this
     process has open is shared: the last one to close() it closes it.
     """
-    from phantomdb.core.database import Database
     from phantomdb.core.options import Options
+    from phantomdb.embedded.database import Database
 
     chosen = Options.named(options) if options else None
     if app is None:

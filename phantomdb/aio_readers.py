@@ -15,7 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 if TYPE_CHECKING:
-    from phantomdb.core.tables.subscription import Subscription
+    from phantomdb.query.tables.subscription import Subscription
 
 T = TypeVar("T")
 

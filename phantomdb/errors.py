@@ -10,7 +10,6 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import *
-from phantomdb.core.errors.statements import *
 from phantomdb.protocol.errors import AnswerLost as AnswerLost
 from phantomdb.protocol.errors import CallTooLarge as CallTooLarge
 from phantomdb.protocol.errors import ConnectionLost as ConnectionLost
@@ -21,11 +20,12 @@ from phantomdb.protocol.errors import NumberTaken as NumberTaken
 from phantomdb.protocol.errors import Overloaded as Overloaded
 from phantomdb.protocol.errors import TransactionLost as TransactionLost
 from phantomdb.protocol.errors import Unauthorized as Unauthorized
+from phantomdb.query.errors import *
 
 _DOCUMENTS = "phantomdb.frontends.document.errors"
 _ELSEWHERE = {
     "EmbeddedOnly": "phantomdb.client.upkeep",
-    "FileGuess": "phantomdb.core.files.arguments",
+    "FileGuess": "phantomdb.query.files.arguments",
     "RequestError": "phantomdb.frontends.graphql.errors",
     "WrongServerKey": "phantomdb.protocol.curve",
     **dict.fromkeys(("BulkWriteError", "InvalidName", "InvalidOperation"), "pymongo.errors"),
@@ -39,10 +39,10 @@ if TYPE_CHECKING:
     from pymongo.errors import InvalidOperation as InvalidOperation
 
     from phantomdb.client.upkeep import EmbeddedOnly as EmbeddedOnly
-    from phantomdb.core.files.arguments import FileGuess as FileGuess
     from phantomdb.frontends.document.errors import *
     from phantomdb.frontends.graphql.errors import RequestError as RequestError
     from phantomdb.protocol.curve import WrongServerKey as WrongServerKey
+    from phantomdb.query.files.arguments import FileGuess as FileGuess
 else:  # a type checker that saw __getattr__ would accept any name
 
     def _is_error(value):

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Protocol, TypeAlias, runtime_checkable
 
 if TYPE_CHECKING:
     from phantomdb.client.database import RemoteDatabase, RemoteTransaction
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.methods import ProgramSession
-    from phantomdb.core.query.sessions.program_transactions import SessionTransaction
-    from phantomdb.core.transactions import Transaction
+    from phantomdb.embedded.database import Database
+    from phantomdb.embedded.transactions import Transaction
+    from phantomdb.query.sessions.methods import ProgramSession
+    from phantomdb.query.sessions.program_transactions import SessionTransaction
 
     AnyTransaction: TypeAlias = Transaction | SessionTransaction | RemoteTransaction
     AnySession: TypeAlias = Database | RemoteDatabase | ProgramSession

@@ -6,10 +6,20 @@ Errors come from `phantomdb.errors`. docs/reference/plugin.md describes the name
 docs/internals/plans-and-indexes.md those that may change in any release.
 """
 
-from phantomdb.core._ext.rows.index_search import EntryReader
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Column, Index, Table
-from phantomdb.core.frontends.interfaces import (
+from phantomdb.query._ext.rows.index_search import EntryReader
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Column, Index, Table
+from phantomdb.query.functions.registry import scalar as scalar_function
+from phantomdb.query.indexes.conditions import Condition
+from phantomdb.query.indexes.inverted import Query as TermQuery
+from phantomdb.query.indexes.inverted import TermClass
+from phantomdb.query.indexes.keys import OrderedKeys
+from phantomdb.query.indexes.method import IndexMethod, Part, Ranking, Search
+from phantomdb.query.indexes.operator_classes import OperatorClass, register_operator_class
+from phantomdb.query.indexes.registry import register_index_method
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plugins.interfaces import (
     Connection,
     Conversation,
     Frontend,
@@ -20,22 +30,12 @@ from phantomdb.core.frontends.interfaces import (
     Scram,
     WireFrontend,
 )
-from phantomdb.core.frontends.services import Inliner, Interpreter, Validator, service
-from phantomdb.core.functions.registry import scalar as scalar_function
-from phantomdb.core.indexes.conditions import Condition
-from phantomdb.core.indexes.inverted import Query as TermQuery
-from phantomdb.core.indexes.inverted import TermClass
-from phantomdb.core.indexes.keys import OrderedKeys
-from phantomdb.core.indexes.method import IndexMethod, Part, Ranking, Search
-from phantomdb.core.indexes.operator_classes import OperatorClass, register_operator_class
-from phantomdb.core.indexes.registry import register_index_method
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.sessions.session import Session, StalePlan
-from phantomdb.core.types import Cast, DataType
-from phantomdb.core.types.keys import part_key
-from phantomdb.core.types.registry import register as register_type
-from phantomdb.core.values import (
+from phantomdb.query.plugins.services import Inliner, Interpreter, Validator, service
+from phantomdb.query.sessions.session import Session, StalePlan
+from phantomdb.query.types import Cast, DataType
+from phantomdb.query.types.keys import part_key
+from phantomdb.query.types.registry import register as register_type
+from phantomdb.query.values import (
     BIGINT,
     BOOL,
     BYTES,
@@ -55,7 +55,7 @@ from phantomdb.core.values import (
     Type,
     array,
 )
-from phantomdb.core.values.coercion import Context as CastContext
+from phantomdb.query.values.coercion import Context as CastContext
 
 __all__ = [  # noqa: RUF022
     # Frontends, and what a server offers to those that have a protocol

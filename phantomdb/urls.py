@@ -12,7 +12,7 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.sockets import LOOPBACK
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
+    from phantomdb.embedded.database import Database
     from phantomdb.server.node.private_port import PrivatePort
 
 USER = "local"
@@ -80,7 +80,7 @@ def _spelled(scheme: str, port: int, password: str, name: str) -> str:
 
 def _port_of(database: Database) -> PrivatePort:
     """Serves the database from a thread of this process, until the database is closed."""
-    from phantomdb.core.database import Database
+    from phantomdb.embedded.database import Database
     from phantomdb.server.node.loop import NodeServer
 
     given: object = database

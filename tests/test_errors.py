@@ -28,7 +28,9 @@ def module_name(path: Path) -> str:
 
 def defined_errors() -> list[type[errors.PhantomError]]:
     """All classes of the package that derive from PhantomError, found by the names of their bases."""
-    paths = {path for folder in ("", "core", "frontends", "cluster") for path in (PACKAGE / folder).rglob("*.py")}
+    paths = {
+        path for folder in ("", "core", "query", "frontends", "cluster") for path in (PACKAGE / folder).rglob("*.py")
+    }
     classes = [
         (path.relative_to(PACKAGE), node.name, {ast.unparse(base).split(".")[-1] for base in node.bases})
         for path in paths

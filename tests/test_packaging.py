@@ -142,7 +142,7 @@ def modules() -> set[str]:
     suffixes = {".py", ".pyx"}
     return {"phantomdb/_cython"} | {
         path.relative_to(ROOT).with_suffix("").as_posix()
-        for folder in ("", "core", "frontends", "cluster")
+        for folder in ("", "core", "query", "frontends", "cluster")
         for path in (ROOT / "phantomdb" / folder).rglob("*")
         if path.suffix in suffixes and "probes" not in path.parts
     }
@@ -157,7 +157,7 @@ def test_wheel_holds_each_module_once(wheel: Path) -> None:
     assert set(held.values()) == {1}
     pages = {path.relative_to(ROOT).as_posix() for path in (ROOT / STATIC).rglob("*") if path.is_file()}
     assert pages == {name for name in names if name.startswith(STATIC)} and f"{STATIC}/index.html" in pages
-    stop_words = {f"phantomdb/{path.relative_to(ROOT)}" for path in (ROOT / "core/text_search/stop_words").iterdir()}
+    stop_words = {f"phantomdb/{path.relative_to(ROOT)}" for path in (ROOT / "query/text_search/stop_words").iterdir()}
     assert stop_words <= set(names)
     suffixes = {Path(name).suffix for name in names if name not in pages | stop_words}
     assert suffixes == {".py", ".so", ".pyi", ".pxd", ".h", ".json", ".typed"}
@@ -180,7 +180,7 @@ def test_sdist_holds_sources_once(sdist: Path) -> None:
     assert not [member.name for member in members if member.issym() or member.islnk()]
     unusual = [Path(name).name for name in names if name.endswith((".c", ".cpp", ".so", ".pyc"))]
     assert unusual == ["mutexes.c"]  # a test compiles it; all other such files are generated
-    assert not [name for name in names if name.startswith(("core/", "frontends/", "cluster/", "build/"))]
+    assert not [name for name in names if name.startswith(("core/", "query/", "frontends/", "cluster/", "build/"))]
     for needed in (
         "LICENSE",
         "README.md",

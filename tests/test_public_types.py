@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.files.arguments import DialectArguments
-from phantomdb.core.files.detection.source import Dialect
 from phantomdb.core.options import Options
 from phantomdb.core.options.arguments import OptionArguments
+from phantomdb.query.files.arguments import DialectArguments
+from phantomdb.query.files.detection.source import Dialect
 
 ROOT = Path(__file__).resolve().parent.parent
 # A line that must be refused ends with the code of mypy's error.

@@ -15,7 +15,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.support.shortcuts import SWITCH, Reason
+from phantomdb.query.support.shortcuts import SWITCH, Reason
 from phantomdb.server import application
 from tests.support.server.relays import Served
 

@@ -24,7 +24,7 @@ def names(pattern: str) -> list[str]:
     """Of the modules below each _ext, without "phantomdb."."""
     return sorted(
         ".".join(path.relative_to(SOURCES).with_suffix("").parts)
-        for package in ("core", "cluster", "protocol", "frontends/postgres", "frontends/sql")
+        for package in ("core", "query", "cluster", "protocol", "frontends/postgres", "frontends/sql")
         for path in (SOURCES / package / "_ext").rglob(pattern)
     )
 

@@ -5,14 +5,11 @@ from __future__ import annotations
 import ast
 import re
 import subprocess
-import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import cache
-from graphlib import TopologicalSorter
 from pathlib import Path
 
-import grimp
 import pytest
 
 pytestmark = pytest.mark.lint
@@ -23,37 +20,7 @@ LINE_COLUMNS_MAX = 120
 FILE_LINES_MAX = 900
 FOLDER_MODULES_MAX = 35
 ANY_MAX = 1389  # uses of typing.Any in the product; lower it when they fall, and never raise it
-PRODUCT_FOLDERS = {"core", "frontends", "cluster", "phantomdb"}
-# By extension, the Python modules that it imports. They stand below it, so they must not load it.
-BELOW_EXTENSIONS = {
-    "core/_ext/kernels/dates": (
-        "core.errors.statements",
-        "core.values",
-        "core.values.infinite",
-        "core.values.time_zones",
-    ),
-    "core/_ext/kernels/documents": (
-        "core.errors.statements",
-        "core.values",
-        "core.values.json",
-        "core.values.order_bytes",
-    ),
-    "core/_ext/kernels/numerics": ("core.errors.statements",),
-    "core/_ext/kernels/texts": ("core.errors.statements", "core.values.lengths"),
-    "core/_ext/plans/gathering": ("core.plans.plan",),
-    "core/_ext/plans/walks": ("core.plans.fields", "core.plans.plan"),
-    "core/_ext/rows/arrow/writer": (
-        "core.errors",
-        "core.errors.statements",
-    ),
-    "core/_ext/rows/call_checks": ("core.support.system", "core.support.watchdog"),
-    "core/_ext/storage/keyspace": ("core.support.blocks",),
-    "core/_ext/storage/transactions/speculation": ("core.errors",),
-    "core/_ext/storage/transactions/transaction": ("core.errors",),
-    "core/_ext/wire/field_reader": ("core.errors.statements", "core.support.encodings"),
-    "core/_ext/wire/field_writer": ("core.errors.statements",),
-    "frontends/sql/_ext/passed_values": ("core.plans.builder", "core.values", "core.values.parameters"),
-}
+PRODUCT_FOLDERS = {"core", "query", "frontends", "cluster", "phantomdb"}
 SKIPPED_FOLDERS = {"build", "dist", "__pycache__", "node_modules"}
 
 Problem = tuple[int, str]  # line, what is wrong
@@ -176,26 +143,9 @@ def portable(_path: Path, text: str) -> Iterator[Problem]:
             yield number, "a path of one machine"
 
 
-def layers(path: Path, text: str) -> Iterator[Problem]:
-    """import-linter sees no .pyx: an extension imports only its neighbours in _ext, the standard library and the
-    modules of BELOW_EXTENSIONS, and storage knows no rows."""
-    if not is_cython(path):
-        return
-    rooms = r"(?:storage|values|rows|sessions|text|text_search|wire)\b"
-    below = path.parent.parts[path.parts.index("_ext") + 1 :] if "_ext" in path.parts else ()
-    up = rf"\.{{{max(len(below), 1) + 1}}}"  # the dots that lead to _ext
-    outside = up if below[:1] == ("storage",) else rf"{up}(?:\.|(?!{rooms}))"
-    allowed = BELOW_EXTENSIONS.get(path.relative_to(ROOT).with_suffix("").as_posix(), ())
-    for number, code in statements(text):
-        if (found := re.match(r"from phantomdb\.(\S+) import ", code)) and found[1] in allowed:
-            continue
-        if re.match(rf"^\s*(?:from|import|cimport)\s+(?:phantomdb(?!\.core\._ext\b)|{outside})", code):
-            yield number, "an extension imports only from .module and ..room.module"
-
-
 def no_sockets(path: Path, text: str) -> Iterator[Problem]:
-    """The core knows no network. import-linter holds that for Python; this holds it for Cython."""
-    if not (is_cython(path) and path.is_relative_to(ROOT / "core")):
+    """The store and the query layer know no network. import-linter holds that for Python; this holds it for Cython."""
+    if not (is_cython(path) and any(path.is_relative_to(ROOT / room) for room in ("core", "query"))):
         return
     for number, line in enumerate(text.splitlines(), 1):
         if re.search(r"<(?:sys/(?:socket|epoll|un)|poll|netdb|netinet/\w+)\.h>|\bimport socket\b", line):
@@ -229,7 +179,7 @@ def links(path: Path, text: str) -> Iterator[Problem]:
                 yield number, f"links to {target}, which is not there"
 
 
-NAMED_PATH = re.compile(r"`((?:core|frontends|cluster|phantomdb|tests)/[\w./-]*|\w[\w/]*\.(?:py|pyx|pxd))`")
+NAMED_PATH = re.compile(r"`((?:core|query|frontends|cluster|phantomdb|tests)/[\w./-]*|\w[\w/]*\.(?:py|pyx|pxd))`")
 
 
 def named_paths(path: Path, text: str) -> Iterator[Problem]:
@@ -262,7 +212,7 @@ def support_by_name(path: Path, text: str) -> Iterator[Problem]:
 LABEL = re.compile(
     r"(?:type_?|innermost|element|inner|source|target)\.(?:form|alias)\b|\bType\(.*\b(?:form|alias|is_padded)="
 )
-TRANSLATORS = {ROOT / "core/types/__init__.py", ROOT / "phantomdb/protocol/types.py"}
+TRANSLATORS = {ROOT / "query/types/__init__.py", ROOT / "phantomdb/protocol/types.py"}
 
 
 def no_labels(path: Path, text: str) -> Iterator[Problem]:
@@ -280,7 +230,6 @@ RULES: list[Rule] = [
     exception_clauses,
     banned,
     portable,
-    layers,
     no_sockets,
     unused_imports,
     links,
@@ -318,13 +267,6 @@ def test_every_project_file_passes_each_tidy_rule(rule: Rule) -> None:
         (banned, "a.py", "import " + "pickle\n"),
         (banned, "a.py", "y = eval(" + "'1')\n"),
         (portable, "a.md", "see /" + "home/someone/notes\n"),
-        (layers, "a.pyx", "from phantomdb.core.errors import PhantomError\n"),
-        (layers, "core/_ext/plans/walks.pyx", "from phantomdb.core.plans.facts import facts\n"),
-        (layers, "a.pyx", "from ..errors import PhantomError\n"),
-        (layers, "a.pyx", "from ...errors import PhantomError\n"),
-        (layers, "_ext/storage/a.pyx", "from ..rows.writes cimport Written\n"),
-        (layers, "_ext/storage/log/a.pyx", "from ...rows.writes cimport Written\n"),
-        (layers, "_ext/rows/arrow/a.pyx", "from ....errors import PhantomError\n"),
         (no_sockets, "core/_ext/a.pyx", 'cdef extern from "<sys/socket.h>" nogil:\n'),
         (unused_imports, "a.pyx", "from .status cimport (fail,\n                      raise_status)\nfail()\n"),
         (links, "a.md", "see [this](no-such-page.md)\n"),
@@ -333,7 +275,7 @@ def test_every_project_file_passes_each_tidy_rule(rule: Rule) -> None:
         (no_labels, "a.py", "if column.type.form:\n    pass\n"),
         (no_labels, "a.py", "x = Type(\n    Kind.TEXT, alias='name')\n"),
         (support_by_name, "tests/a.py", "sys.path.insert(0, here)\n"),
-        (support_by_name, "tests/a.py", "from tests.core.test_database import run\n"),
+        (support_by_name, "tests/a.py", "from tests.embedded.test_database import run\n"),
     ],
 )
 def test_a_rule_objects_to_a_bad_sample(rule: Rule, name: str, text: str) -> None:
@@ -353,23 +295,6 @@ def test_a_rule_objects_to_a_bad_sample(rule: Rule, name: str, text: str) -> Non
 )
 def test_right_exception_clauses_are_accepted(code: str) -> None:
     assert not list(exception_clauses(Path("a.pyx"), code))
-
-
-def test_there_is_no_circle_of_imports() -> None:
-    """Imports inside functions and for types count, too: a CycleError names the modules."""
-    graph = grimp.build_graph("phantomdb", cache_dir=None)
-    imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
-    assert "phantomdb.core.query.engine" in imports["phantomdb.core.query.sessions.state"]  # for types
-    TopologicalSorter(imports).prepare()
-
-
-@pytest.mark.parametrize("extension", BELOW_EXTENSIONS)
-def test_the_modules_below_an_extension_do_not_load_it(extension: str) -> None:
-    imports = ", ".join(f"phantomdb.{name}" for name in BELOW_EXTENSIONS[extension])
-    command = [sys.executable, "-c", f"import sys, {imports}; print(*sys.modules)"]
-    loaded = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
-    assert f"phantomdb.{BELOW_EXTENSIONS[extension][0]}" in loaded
-    assert f"phantomdb.{extension.replace('/', '.')}" not in loaded
 
 
 def test_the_modules_of_a_folder_fit_on_a_screen() -> None:

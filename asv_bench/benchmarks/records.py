@@ -14,11 +14,11 @@ from decimal import Decimal
 from typing import Any
 
 import phantomdb
-from phantomdb.core._ext.rows.arrow.reader import FROM_KEY, FROM_RECORD, ArrowColumn, ArrowReader
-from phantomdb.core._ext.values import document
-from phantomdb.core._ext.values.key_tuple import KeyCodec
-from phantomdb.core._ext.values.record import RecordCodec
-from phantomdb.core.values import Kind
+from phantomdb.core._ext.codec import document
+from phantomdb.core._ext.codec.key_tuple import KeyCodec
+from phantomdb.core._ext.codec.record import RecordCodec
+from phantomdb.query._ext.rows.arrow.reader import FROM_KEY, FROM_RECORD, ArrowColumn, ArrowReader
+from phantomdb.query.values import Kind
 
 OPERATIONS = 10_000
 ROWS = 200_000

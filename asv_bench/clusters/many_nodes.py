@@ -17,12 +17,12 @@ from functools import partial
 from asv_bench.support.options import Parser
 from phantomdb.cluster.node import settings_of
 from phantomdb.cluster.replica import ROOT
-from phantomdb.testing.transactions.cluster import first_places
-from phantomdb.testing.transactions.history import Key, Transaction
-from phantomdb.testing.transactions.node import SimulatedNode
-from phantomdb.testing.transactions.sessions import Session
-from phantomdb.testing.transactions.simulation import Scene, failing_on_errors
-from phantomdb.testing.world import World
+from tests.simulator.transactions.cluster import first_places
+from tests.simulator.transactions.history import Key, Transaction
+from tests.simulator.transactions.node import SimulatedNode
+from tests.simulator.transactions.sessions import Session
+from tests.simulator.transactions.simulation import Scene, failing_on_errors
+from tests.simulator.world import World
 
 PAUSE_S = 0.05  # between the transactions of a node
 SETTLE_S = 5.0

@@ -33,8 +33,8 @@ from asv_bench.support.options import Parser
 from phantomdb.app.migration_files import Migration
 from phantomdb.app.migrations import migrate
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.interface import AnyDatabase
+from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range
 
 ROW_BYTES = 800
 ROWS_A_COMMIT = 2000

@@ -20,8 +20,8 @@ import pyarrow as pa
 import phantomdb
 from asv_bench.support.options import Parser
 from phantomdb.core.storage.sharding.pushdown import ShardedRanges
-from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 
 DIMENSIONS, TOPICS, WORDS, TEXT_WORDS, RUNS = 384, 100, 5000, 30, 30
 SCHEMA = f"""CREATE EXTENSION vector;

@@ -37,7 +37,6 @@ from phantomdb.cluster.transactions.requests import Later, Requests, report
 from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.core.errors import DatabaseClosed, GroupUnavailable, NotLeader, PhantomError, RetryableConflict
-from phantomdb.core.indexes.sharding import answer_search
 from phantomdb.core.storage.sharding.messages import HAS_INTENTS, decode_part
 from phantomdb.core.storage.sharding.participant import OUTCOMES, Fragments, Participant
 from phantomdb.core.storage.sharding.router import (
@@ -49,6 +48,7 @@ from phantomdb.core.storage.sharding.router import (
     NeedsGrant,
 )
 from phantomdb.core.storage.term import LOST
+from phantomdb.query.indexes.sharding import answer_search
 
 T = TypeVar("T")
 SWEPT_KEY = OUTCOMES  # outcomes of transactions with a snapshot below its value may be gone

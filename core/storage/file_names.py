@@ -26,7 +26,7 @@ NODE = "NODE"  # written by cluster/identity.py
 GROUPS, GROUP_FOLDERS = "GROUPS", "groups"  # cluster/groups/folders.py
 ARRIVING, LEAVING, REPLACE = "arriving", "leaving", "REPLACE"
 ATTACHED = "attached-workers"  # a folder while there are workers (attachments.py)
-COLUMN_COPIES = "column-copies"  # a folder of derived data (core/query/copies/files.py)
+COLUMN_COPIES = "column-copies"  # a folder of derived data (query/executors/copies/files.py)
 MANIFEST_NAME = re.compile(r"MANIFEST-(\d{6,12})", re.ASCII)
 _NUMBERED = re.compile(r"(0\d{11})\.(table|values|log|run)", re.ASCII)
 # Files being written, before FileSystem.write_file_atomically renames them.

@@ -1,5 +1,5 @@
-"""Transactions over keys and values, and the helper that repeats one until it commits. core/transactions.py adds the
-query languages.
+"""Transactions over keys and values, and the helper that repeats one until it commits.
+phantomdb/embedded/transactions.py adds the query languages.
 
 Transactions are optimistic: nothing waits until commit, which may fail with RetryableConflict; `run` then starts again.
 Locks that a transaction asks for are the exception (locks/).
@@ -20,9 +20,9 @@ from contextlib import contextmanager
 from types import AsyncGeneratorType, CoroutineType, GeneratorType, TracebackType
 from typing import TYPE_CHECKING, Literal, Self, TypeVar, get_args
 
-from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.storage.transactions.key_transaction import KeyTransactionFields
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.support.work_limit import require_thread
 from phantomdb.core.errors import InvalidArgument, RetryableConflict
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S, Mode, Owner, RowMode
 from phantomdb.core.storage.locks.holder import LockHolder, LockMark, Obstacle

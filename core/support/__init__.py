@@ -1,1 +1,1 @@
-"""Small tools that know nothing of databases: caches, options, cancellation, the machine."""
+"""Small tools that know nothing of databases: clocks, declared options, the machine, the operating system."""

@@ -19,17 +19,7 @@ from pymongo.errors import InvalidOperation
 from pymongo.operations import IndexModel, SearchIndexModel
 from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult
 
-from phantomdb.core._ext.rows.documents.rows import COUNT, DOCUMENTS
-from phantomdb.core._ext.rows.row_reader import STALE
-from phantomdb.core._ext.rows.spilling.holding import Holding
-from phantomdb.core.catalog.constraints import create_index, drop_index
-from phantomdb.core.catalog.kinds.dropping import drop_objects
-from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors import LimitExceeded
-from phantomdb.core.errors.statements import UniqueViolation
-from phantomdb.core.frontends.documents import CollectionHandle
-from phantomdb.core.query.planning.counts import FEW_ROWS, row_count
-from phantomdb.core.support.hints import lead as add_hints
 from phantomdb.frontends.document.calls import bulk, parts
 from phantomdb.frontends.document.calls.distinct import one_of_each
 from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
@@ -70,10 +60,20 @@ from phantomdb.frontends.document.tailing import Batch, read_on
 from phantomdb.frontends.document.updates.compiler import fast_update
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, Timestamp, order_key
 from phantomdb.frontends.document.watching import ChangeStream
+from phantomdb.query._ext.rows.documents.rows import COUNT, DOCUMENTS
+from phantomdb.query._ext.rows.row_reader import STALE
+from phantomdb.query._ext.rows.spilling.holding import Holding
+from phantomdb.query.catalog.constraints import create_index, drop_index
+from phantomdb.query.catalog.kinds.dropping import drop_objects
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import UniqueViolation
+from phantomdb.query.planning.counts import FEW_ROWS, row_count
+from phantomdb.query.plugins.documents import CollectionHandle
+from phantomdb.query.support.hints import lead as add_hints
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.frontends.documents import (
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.plugins.documents import (
         AggregateOptions,
         CollationArgument,
         FindOneOptions,
@@ -84,8 +84,8 @@ if TYPE_CHECKING:
         Transaction,
         UpdateArgument,
     )
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 P = ParamSpec("P")
 T = TypeVar("T")

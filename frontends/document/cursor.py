@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 from pymongo.cursor import CursorType
 from pymongo.errors import InvalidOperation
 
-from phantomdb.core.support.hints import lead as add_hints
 from phantomdb.frontends.document.collation import collated, document_of, each_collated, locale_of
 from phantomdb.frontends.document.errors import (
     BadValue,
@@ -34,11 +33,12 @@ from phantomdb.frontends.document.planning.matches import path_to_few, too_many
 from phantomdb.frontends.document.projections import Projection, compile_projection
 from phantomdb.frontends.document.tailing import AWAIT_S, Batch, Tail
 from phantomdb.frontends.document.values import Document
+from phantomdb.query.support.hints import lead as add_hints
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.documents import CollationArgument, Hint, Transaction
     from phantomdb.frontends.document.calls.runner import CollectionRunner
     from phantomdb.frontends.document.storage.documents import Documents
+    from phantomdb.query.plugins.documents import CollationArgument, Hint, Transaction
 
 SortArgument = str | Mapping[str, object] | Iterable[str | Sequence[object]]
 # Arguments without effect: how servers keep and send results, and agree on an index.

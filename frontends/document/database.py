@@ -17,9 +17,9 @@ from phantomdb.frontends.document.stages.compiler import Pipeline
 from phantomdb.frontends.document.watching import ChangeStream
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.documents import CollationArgument, Transaction
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.values import Document, Timestamp
+    from phantomdb.query.plugins.documents import CollationArgument, Transaction
+    from phantomdb.query.sessions.session import Session
 
 
 class DocumentDatabase:

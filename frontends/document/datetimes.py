@@ -2,8 +2,8 @@
 
 BSON has one type, in whole milliseconds and UTC; SQL has three, and microseconds. All three count as BSON's. A time in
 whole milliseconds may have been cut, by a driver or when it was stored, so it equals every time in its millisecond.
-Thus a value that was read matches its document, however it travelled. core/_ext/values/document_order.pyx does the same
-for encoded values.
+Thus a value that was read matches its document, however it travelled. query/_ext/values/document_order.pyx does the
+same for encoded values.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterator
 
-from phantomdb.core.values import Kind
+from phantomdb.query.values import Kind
 
 KINDS = (Kind.TIMESTAMPTZ, Kind.TIMESTAMP, Kind.DATE)  # the first is the one that documents write
 MICROSECOND = datetime.timedelta(microseconds=1)

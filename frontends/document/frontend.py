@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from phantomdb.frontends.document.database import DocumentDatabase
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.collection import Collection
+    from phantomdb.query.sessions.session import Session
 
 
 class DocumentFrontend:

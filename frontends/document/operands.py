@@ -6,10 +6,10 @@ import math
 import re
 from typing import Any
 
-from phantomdb.core.errors.statements import InvalidRegularExpression
-from phantomdb.core.functions.text.expressions import Expression as RegularExpression
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, InvalidRegex
+from phantomdb.query.errors import InvalidRegularExpression
+from phantomdb.query.functions.text.expressions import Expression as RegularExpression
 
 
 def truncated(value: object) -> int | None:

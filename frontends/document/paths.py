@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeAlias
 
-from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.document.errors import BadValue, PathNotViable
 from phantomdb.frontends.document.values import MISSING, Document
+from phantomdb.query.values.numbers import capped_int
 
 PADDING_MAX = 1_500_000  # elements that setting one beyond the end may add, as in MongoDB
 

@@ -19,10 +19,6 @@ from typing import TYPE_CHECKING, Any
 
 from bson import ObjectId
 
-from phantomdb.core._ext.rows.documents.groups import Grouping
-from phantomdb.core._ext.rows.spilling.spool import spooled
-from phantomdb.core.catalog.objects import PipelineView, Table
-from phantomdb.core.errors.statements import InsufficientPrivilege, StatementTimeout
 from phantomdb.frontends.document.calls.limits import check_of, limited
 from phantomdb.frontends.document.collation import collated, each_collated
 from phantomdb.frontends.document.column_order import Types
@@ -73,12 +69,16 @@ from phantomdb.frontends.document.storage.opening import documents_of, documents
 from phantomdb.frontends.document.storage.tables import ID, default_locale, document_table
 from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
+from phantomdb.query._ext.rows.documents.groups import Grouping
+from phantomdb.query._ext.rows.spilling.spool import spooled
+from phantomdb.query.catalog.objects import PipelineView, Table
+from phantomdb.query.errors import InsufficientPrivilege, StatementTimeout
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.frontends.documents import Hint
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.plugins.documents import Hint
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 _WRITERS = ("$out", "$merge")
 LOOKUPS_WITHOUT_INDEX = 3  # then a $lookup reads the other collection once

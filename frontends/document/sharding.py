@@ -6,20 +6,20 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, FLEXIBLE_KEY, Table
-from phantomdb.core.catalog.sharding import set_shard_columns, shard_names
-from phantomdb.core.errors.statements import InvalidDefinition
-from phantomdb.core.query.planning.routes import hash_slot_function
-from phantomdb.core.values import Kind
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
 from phantomdb.frontends.document.storage.documents import translated
 from phantomdb.frontends.document.storage.names import check_name, create, find
 from phantomdb.frontends.document.storage.tables import document_table
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, FLEXIBLE_KEY, Table
+from phantomdb.query.catalog.sharding import set_shard_columns, shard_names
+from phantomdb.query.errors import InvalidDefinition
+from phantomdb.query.planning.routes import hash_slot_function
+from phantomdb.query.values import Kind
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 COMMANDS = ("shardCollection", "unshardCollection", "enableSharding")
 _WITHOUT_EFFECT = {"numInitialChunks", "presplitHashedZones", "primaryShard", "toShard", "comment"}

@@ -8,9 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from phantomdb.core._ext.rows.spilling.holding import size_of
-from phantomdb.core.values import Interval
-from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.column_order import TypedDirection, Types, with_keys
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, FailedToParse
@@ -18,6 +15,9 @@ from phantomdb.frontends.document.expressions.base import fail
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.scores import is_meta, score_reader
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
+from phantomdb.query._ext.rows.spilling.holding import size_of
+from phantomdb.query.values import Interval
+from phantomdb.query.values.numbers import capped_int
 
 SortSpecification = Mapping[str, Any] | Iterable[tuple[str, Any]]
 _NULL_KEY = order_key(None)
@@ -44,7 +44,7 @@ class Descending:
         return object.__sizeof__(self) + size_of(self.key)
 
     def spilled_as(self) -> tuple[object, tuple[object]]:
-        """For the temporary files of a sort: core/_ext/rows/spilling/codec.pyx."""
+        """For the temporary files of a sort: query/_ext/rows/spilling/codec.pyx."""
         return Descending, (self.key,)
 
 

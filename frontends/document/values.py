@@ -22,15 +22,15 @@ from uuid import UUID
 
 from bson import Binary, Code, Decimal128, Int64, MaxKey, MinKey, ObjectId, Regex, Timestamp
 
-from phantomdb.core._ext.values.document import decode as decode_document
-from phantomdb.core._ext.values.document import encode as encode_document
+from phantomdb.core._ext.codec.document import decode as decode_document
+from phantomdb.core._ext.codec.document import encode as encode_document
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.values import Interval
-from phantomdb.core.values.bson_classes import DECIMAL_CONTEXT, InvalidDocument, write_regex
-from phantomdb.core.values.parameters import own_value
 from phantomdb.frontends.document.collation import current as current_collation
 from phantomdb.frontends.document.datetimes import in_utc
 from phantomdb.frontends.document.errors import invalid_text
+from phantomdb.query.values import Interval
+from phantomdb.query.values.bson_classes import DECIMAL_CONTEXT, InvalidDocument, write_regex
+from phantomdb.query.values.parameters import own_value
 
 __all__ = [
     "DECIMAL_CONTEXT",

@@ -22,10 +22,8 @@ from typing import TYPE_CHECKING, Any, Self
 
 from bson import Timestamp
 
-from phantomdb.core.catalog.objects import Database, Schema, Table
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
-from phantomdb.core.values.outputs import stored_rows
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.column_order import within
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, InvalidResumeToken
@@ -33,12 +31,14 @@ from phantomdb.frontends.document.stages.column_types import in_column_types
 from phantomdb.frontends.document.stages.compiler import Context, Pipeline, compile_pipeline
 from phantomdb.frontends.document.storage.tables import ID, document_table
 from phantomdb.frontends.document.values import Document
+from phantomdb.query.catalog.objects import Database, Schema, Table
+from phantomdb.query.values.outputs import stored_rows
 
 if TYPE_CHECKING:
-    from phantomdb.core.indexes.keys import Row
-    from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.changes import RowBatch, RowChange
+    from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.indexes.keys import Row
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.changes import RowBatch, RowChange
 
 _STAGES = ("$addFields", "$match", "$project", "$replaceRoot", "$replaceWith", "$redact", "$set", "$unset")
 _WHEN_THERE = ("updateLookup", "whenAvailable", "required")

@@ -1,6 +1,6 @@
-"""A brief query runs its fields inline, as prepared statements (core/query/fast/statements.py).
+"""A brief query runs its fields inline, as prepared statements (query/fast/statements.py).
 
-A query is brief if it has few fields, none of them in Python, and each of its plans is (core/query/fast/brevity.py).
+A query is brief if it has few fields, none of them in Python, and each of its plans is (query/fast/brevity.py).
 A run gives up when it meets many rows or an error. It has had no effect then, and the session runs the query. Since it
 cannot take long, it needs no time limit, and in a server no thread.
 """
@@ -11,16 +11,16 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.work_limit import require_thread
-from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS, brief_rows
-from phantomdb.core.query.fast.plans import prepare
-from phantomdb.core.query.fast.statements import Prepared
+from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.query.fast.brevity import AT_ONCE_ERRORS, brief_rows
+from phantomdb.query.fast.plans import prepare
+from phantomdb.query.fast.statements import Prepared
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.frontends.graphql.planning.compiler import CompiledField
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.support.shortcuts import Reason
 
 FIELDS_MAX = 200  # of the operation, aliases and those of fragments counted
 # A server's loop has these limits, too.

@@ -13,12 +13,6 @@ from typing import TYPE_CHECKING
 import msgspec
 from graphql import GraphQLError
 
-from phantomdb.core.access.rights import Rights, rights_of
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors.statements import InvalidParameterValue
-from phantomdb.core.query.engine import Inherited, QueryEngine
-from phantomdb.core.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
-from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, NOT_PERSISTED, RequestError
 from phantomdb.frontends.graphql.fields.resolvers import RUN, Resolver
 from phantomdb.frontends.graphql.lifting import DocumentLifter, LiftedDocument
@@ -29,11 +23,17 @@ from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.field_types import FieldTypes
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
+from phantomdb.query.access.rights import Rights, rights_of
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.engine import Inherited, QueryEngine
+from phantomdb.query.errors import InvalidParameterValue
+from phantomdb.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
+from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 SCHEMAS = "request.graphql.schemas"  # a setting by which a remote session closes all other schemas to its GraphQL
 CACHED_TEXTS = 1000  # documents of one schema; texts by their hash

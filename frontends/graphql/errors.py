@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING
 
 from graphql import FieldNode, GraphQLError, GraphQLFormattedError
 
-from phantomdb.core._ext.wire.json_writer import NotFinite, NullValue
-from phantomdb.core.activity.mistakes import is_mistake, report_mistake
-from phantomdb.core.activity.places import raising_module
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.support.budgets import explained
 from phantomdb.frontends.graphql.violations import subject_of
+from phantomdb.query._ext.wire.json_writer import NotFinite, NullValue
+from phantomdb.query.activity.mistakes import is_mistake, report_mistake
+from phantomdb.query.activity.places import raising_module
+from phantomdb.query.errors import QueryError
+from phantomdb.query.support.budgets import explained
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.schema.model import Entity

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any
 
 from graphql import DirectiveLocation, GraphQLDirective
 
-from phantomdb.core.plans import plan
-from phantomdb.core.query.query_executor import Profile
-from phantomdb.core.query.rows.parts import NodeSummary
+from phantomdb.query.executors.rows.parts import NodeSummary
+from phantomdb.query.plans import plan
+from phantomdb.query.query_executor import Profile
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
 
 EXPLAIN = GraphQLDirective("explain", [DirectiveLocation.QUERY], description="Adds the query plans to the response.")
 

@@ -16,14 +16,7 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, cast
 import msgspec
 from graphql import GraphQLError, GraphQLFormattedError
 
-from phantomdb.core._ext.rows.runs.statements import RunCounter
-from phantomdb.core._ext.rows.work_limit import limited
-from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core._ext.wire import json_writer
-from phantomdb.core._ext.wire.json_writer import ObjectShape, ValueShape
-from phantomdb.core.activity.history import TEXT_MAX
-from phantomdb.core.activity.texts import normalized
-from phantomdb.core.catalog.objects import Table
+from phantomdb.core._ext.support.work_limit import limited
 from phantomdb.core.errors import (
     DatabaseClosed,
     GroupUnavailable,
@@ -32,20 +25,6 @@ from phantomdb.core.errors import (
     PhantomError,
     RetryableConflict,
 )
-from phantomdb.core.errors.statements import (
-    GraphqlFailed,
-    LockNotAvailable,
-    MemoryBudgetExceeded,
-    StatementCancelled,
-    StatementTimeout,
-)
-from phantomdb.core.frontends.responses import error_of
-from phantomdb.core.python_functions.context import run_until_committed
-from phantomdb.core.python_functions.explaining import ExplainingContext, Plans
-from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
-from phantomdb.core.query.live.queries import BoundQuery, LiveQuery, LiveResult
-from phantomdb.core.query.sessions.session import StalePlan
-from phantomdb.core.tables.subscription import Subscription
 from phantomdb.frontends.graphql.brief import (
     RESPONSE_BYTES_MAX,
     TEXT_CHARACTERS_MAX,
@@ -71,12 +50,33 @@ from phantomdb.frontends.graphql.planning.compiler import Run
 from phantomdb.frontends.graphql.schema.additions import derives
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
+from phantomdb.query._ext.rows.runs.statements import RunCounter
+from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query._ext.wire import json_writer
+from phantomdb.query._ext.wire.json_writer import ObjectShape, ValueShape
+from phantomdb.query.activity.history import TEXT_MAX
+from phantomdb.query.activity.texts import normalized
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.errors import (
+    GraphqlFailed,
+    LockNotAvailable,
+    MemoryBudgetExceeded,
+    StatementCancelled,
+    StatementTimeout,
+)
+from phantomdb.query.fast.brevity import AT_ONCE_ERRORS
+from phantomdb.query.live.queries import BoundQuery, LiveQuery, LiveResult
+from phantomdb.query.plugins.responses import error_of
+from phantomdb.query.python_functions.context import run_until_committed
+from phantomdb.query.python_functions.explaining import ExplainingContext, Plans
+from phantomdb.query.sessions.session import StalePlan
+from phantomdb.query.tables.subscription import Subscription
 
 if TYPE_CHECKING:
-    from phantomdb.core.activity.history import Statement as ObservedStatement
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.support.shortcuts import Reason
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.activity.history import Statement as ObservedStatement
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.support.shortcuts import Reason
+    from phantomdb.query.tables.rows import RowTransaction
 
 T = TypeVar("T")
 SHOWN_BYTES = 500  # of a response in its repr
@@ -328,8 +328,8 @@ class GraphqlSession:
     ) -> int | None:
         """Returns the hash slot that a mutation names (routes.py), without parsing, compiling or waiting. None: it
         names none, is no mutation, is large, or has not run here with the present catalog."""
-        from phantomdb.core.query.planning.routes import FunctionBodies
         from phantomdb.frontends.graphql.routes import hash_slot_of
+        from phantomdb.query.planning.routes import FunctionBodies
 
         engine, cached = self.session.engine, self._cache.latest(self.session, self.limits)
         if cached is None or cached.schema.catalog.version < engine.tables.catalogs.local().version:
@@ -420,7 +420,7 @@ class GraphqlSession:
         first, _ = request()
         field = first.compiled.fields[0]
         if first.compiled.routine is not None:
-            from phantomdb.core.query.live.calls import LiveCall
+            from phantomdb.query.live.calls import LiveCall
 
             run = partial(own._rerun, text, operation_name, variables)
             call = LiveCall(own.session, run, first.compiled, dict(variables))

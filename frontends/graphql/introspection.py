@@ -23,11 +23,11 @@ from graphql import (
     get_named_type,
 )
 
-from phantomdb.core import context
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.support.budgets import charged_to
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, RequestError
 from phantomdb.frontends.graphql.planning.compiler import Compiler
+from phantomdb.query import context
+from phantomdb.query.support.budgets import charged_to
 
 ROOTS = {"__schema": SchemaMetaFieldDef, "__type": TypeMetaFieldDef}
 _REFERENCES = frozenset({"type", "ofType", "interfaces", "possibleTypes"})  # they lead from one type to another

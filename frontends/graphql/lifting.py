@@ -46,18 +46,18 @@ from graphql import (
     visit,
 )
 
-from phantomdb.core._ext.text import graphql_text
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import BIGINT, NUMERIC
-from phantomdb.core.values.json import read_fraction
 from phantomdb.frontends.graphql.errors import RequestError
 from phantomdb.frontends.graphql.operations import NODE_BYTES, Operation, operations_of
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 from phantomdb.frontends.graphql.validation import findings_in
+from phantomdb.query._ext.text import graphql_text
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import walk
+from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.values import BIGINT, NUMERIC
+from phantomdb.query.values.json import read_fraction
 
 CACHED_SHAPES = 1000  # of one schema; also the limit for documents with variables
 SHAPE_CHARACTERS = 100_000  # the syntax trees of longer documents are large

@@ -17,8 +17,8 @@ import msgspec
 from graphql import FieldNode, GraphQLError
 from msgspec.structs import asdict
 
-from phantomdb.core.errors.statements import InvalidParameterValue
-from phantomdb.core.support.structs import PublicStruct
+from phantomdb.query.errors import InvalidParameterValue
+from phantomdb.query.support.structs import PublicStruct
 
 LIMITS = "request.graphql.limits"  # a setting with Limits as JSON, by which a remote session can narrow its own
 ASSUMED_ROWS, ASSUMED_INNER_ROWS = 100, 10

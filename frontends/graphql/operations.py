@@ -26,12 +26,7 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.runs.statements import RunCounter
-from phantomdb.core._ext.wire.input_reader import structure_of
-from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.roles import Role
-from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.brief import FIELDS_MAX
 from phantomdb.frontends.graphql.coercion import Variables, own_inputs, with_coerced
 from phantomdb.frontends.graphql.errors import (
@@ -50,11 +45,16 @@ from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, CompiledFie
 from phantomdb.frontends.graphql.planning.slots import is_one_slot, with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.validation import Uses, fragments_of, validated
+from phantomdb.query._ext.rows.runs.statements import RunCounter
+from phantomdb.query._ext.wire.input_reader import structure_of
+from phantomdb.query._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
+from phantomdb.query.roles import Role
+from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.planning.known_fields import KnownFields
-    from phantomdb.core.query.planning.routes import Route
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.planning.known_fields import KnownFields
+    from phantomdb.query.planning.routes import Route
 
 CACHED_STRUCTURES = 100  # of one operation
 NODE_BYTES, FIELD_BYTES = 600, 4000  # about what a node of a syntax tree takes, and a compiled field

@@ -4,7 +4,7 @@
     closeTasks(org: 7)                       a function, by the statements of its body
 
 The first field that names one decides, or else the first whose table has a policy that does. As for SQL
-(core/query/planning/routes.py) it is a hint: any node gives the same answer.
+(query/planning/routes.py) it is a hint: any node gives the same answer.
 """
 
 from __future__ import annotations
@@ -14,24 +14,24 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.core.access.routes import hash_slot_by_policies
-from phantomdb.core.catalog.objects import Place
-from phantomdb.core.catalog.sharding import is_sharded_by_row_number, shard_places
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.routes import FunctionBodies, Route, hash_slot_function, route_of
-from phantomdb.core.values import Kind
-from phantomdb.core.values.casts import caster
 from phantomdb.frontends.graphql.fields.columns import stored_value
 from phantomdb.frontends.graphql.fields.functions import CompiledCall
 from phantomdb.frontends.graphql.fields.mutations import CompiledMutation
+from phantomdb.query.access.routes import hash_slot_by_policies
+from phantomdb.query.catalog.objects import Place
+from phantomdb.query.catalog.sharding import is_sharded_by_row_number, shard_places
+from phantomdb.query.errors import QueryError
+from phantomdb.query.planning.routes import FunctionBodies, Route, hash_slot_function, route_of
+from phantomdb.query.plans import plan
+from phantomdb.query.values import Kind
+from phantomdb.query.values.casts import caster
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.graphql.operations import CompiledOperation, Request
     from phantomdb.frontends.graphql.planning.compiler import Arguments
     from phantomdb.frontends.graphql.schema.model import Attribute
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.sessions.session import Session
 
 FRESH_S = 10.0  # of the route of a call: more of its body may have been planned since
 _NOT_A_VALUE = (QueryError, ArithmeticError, TypeError, ValueError)  # the mutation's own run reports it

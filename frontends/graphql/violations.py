@@ -10,11 +10,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from phantomdb.core.catalog.objects import Place, StoredExpression, Table
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import walk
 from phantomdb.frontends.graphql.schema.model import DOCUMENT, Entity
+from phantomdb.query.catalog.objects import Place, StoredExpression, Table
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import walk
 
 
 def subject_of(error: QueryError, entities: Iterable[Entity]) -> dict[str, object]:

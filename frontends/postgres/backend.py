@@ -16,21 +16,6 @@ from functools import partial
 from typing import IO, TYPE_CHECKING, cast
 
 from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError, RetryableConflict
-from phantomdb.core.errors.statements import (
-    DuplicateCursor,
-    DuplicateStatement,
-    FeatureNotSupported,
-    NotInThatState,
-    QueryError,
-    SessionTerminated,
-    StatementCancelled,
-    SyntaxFailure,
-    UndefinedCursor,
-    UndefinedStatement,
-)
-from phantomdb.core.query.result.portions import portion, unconverted
-from phantomdb.core.query.sessions.moving import can_move
-from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.core.storage.term import LOST
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.conversing import STEPS_MAX, BackendFields
@@ -63,12 +48,27 @@ from phantomdb.frontends.postgres.portals import (
 )
 from phantomdb.frontends.postgres.reports import Reports
 from phantomdb.frontends.sql.statements import Statement, Statements
+from phantomdb.query.errors import (
+    DuplicateCursor,
+    DuplicateStatement,
+    FeatureNotSupported,
+    NotInThatState,
+    QueryError,
+    SessionTerminated,
+    StatementCancelled,
+    SyntaxFailure,
+    UndefinedCursor,
+    UndefinedStatement,
+)
+from phantomdb.query.result.portions import portion, unconverted
+from phantomdb.query.sessions.moving import can_move
+from phantomdb.query.sessions.partial_commits import note_partial_commit
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.interfaces import Host
-    from phantomdb.core.query.result import Result, Row
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.output import Output
+    from phantomdb.query.plugins.interfaces import Host
+    from phantomdb.query.result import Result, Row
+    from phantomdb.query.sessions.session import Session
 
 PORTION_ROWS = 500  # converted at a time
 PARSED_MAX, PARSED_BYTES_MAX = 256, 20_000  # unnamed statements that a session keeps, and of each

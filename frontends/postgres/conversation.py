@@ -8,8 +8,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
-from phantomdb.core.errors.statements import StatementCancelled
-from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.frontends.postgres._ext.conversing import ConversationFields
 from phantomdb.frontends.postgres.login import Login
 from phantomdb.frontends.postgres.messages import ProtocolViolation, error_response
@@ -17,15 +15,17 @@ from phantomdb.frontends.postgres.moving import Counterpart, Departures
 from phantomdb.frontends.postgres.output import Output
 from phantomdb.frontends.postgres.recovery import in_place_of_completion, last_error, recover
 from phantomdb.frontends.sql.statements import NotLearned
+from phantomdb.query.errors import StatementCancelled
+from phantomdb.query.fast.brevity import AT_ONCE_ERRORS
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.interfaces import Host
-    from phantomdb.core.frontends.moving import Loss
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.plugins.interfaces import Host
+    from phantomdb.query.plugins.moving import Loss
+    from phantomdb.query.sessions.session import Session
 
 
 class PostgresConversation(ConversationFields):
-    """A Conversation of core/frontends/interfaces.py, and a MovingConversation of moving.py there."""
+    """A Conversation of query/plugins/interfaces.py, and a MovingConversation of moving.py there."""
 
     _fatal, _violation, _too_large = PhantomError, ProtocolViolation, LimitExceeded  # the errors of its base
 

@@ -13,23 +13,23 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.rows.runs.statements import RunCounter
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core._ext.text.shapes import Shape
-from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
-from phantomdb.core.query.result import Result
-from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known, lift_savepoint
 from phantomdb.frontends.postgres.bookkeeping import Bookkeeping
 from phantomdb.frontends.postgres.messages import EMPTY_QUERY, INT32, UINT16, UINT32
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Definition, FinishedCursor, Moved, Portal, Prepared
 from phantomdb.frontends.sql.statements import PreparedStatement, Shortcut, Statement, Statements
+from phantomdb.query._ext.rows.runs.statements import RunCounter
+from phantomdb.query._ext.text import sql_text
+from phantomdb.query._ext.text.shapes import Shape
+from phantomdb.query.fast.brevity import AT_ONCE_ERRORS
+from phantomdb.query.result import Result
+from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.interfaces import Host
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.formats import RowFormat
     from phantomdb.frontends.sql.statements import Description
+    from phantomdb.query.plugins.interfaces import Host
+    from phantomdb.query.sessions.session import Session
 
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
 SCOPES_MAX = 16  # whose statements a session keeps

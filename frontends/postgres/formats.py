@@ -1,6 +1,6 @@
 """How values travel: as text or in binary, as the client asks for each parameter and column.
 
-core/files/formats/fields.py has the conversion of each type.
+query/files/formats/fields.py has the conversion of each type.
 """
 
 from __future__ import annotations
@@ -12,25 +12,25 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core._ext.kernels.dates import session_zone
-from phantomdb.core._ext.values.giving_up import WrongValue
-from phantomdb.core._ext.wire.field_reader import FieldReader, ValueReader
-from phantomdb.core._ext.wire.field_writer import WATCH_BYTE, WATCH_ESCAPES, FieldWriter, RowWriter
-from phantomdb.core.catalog.system.types import type_modifier
-from phantomdb.core.errors.statements import InvalidParameterValue
-from phantomdb.core.files.formats.fields import reader_of, type_for, writer_of
-from phantomdb.core.files.nul_characters import may_hold_nul
-from phantomdb.core.plans.builder import type_of_value
-from phantomdb.core.support.encodings import encoded
-from phantomdb.core.types.containers import shown_oid, shown_type
-from phantomdb.core.values import Kind, Type
+from phantomdb.core._ext.support.giving_up import WrongValue
 from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
 from phantomdb.frontends.postgres.nul_characters import is_dump, warning_for
 from phantomdb.frontends.sql.statements import Columns
+from phantomdb.query._ext.kernels.dates import session_zone
+from phantomdb.query._ext.wire.field_reader import FieldReader, ValueReader
+from phantomdb.query._ext.wire.field_writer import WATCH_BYTE, WATCH_ESCAPES, FieldWriter, RowWriter
+from phantomdb.query.catalog.system.types import type_modifier
+from phantomdb.query.errors import InvalidParameterValue
+from phantomdb.query.files.formats.fields import reader_of, type_for, writer_of
+from phantomdb.query.files.nul_characters import may_hold_nul
+from phantomdb.query.plans.builder import type_of_value
+from phantomdb.query.support.encodings import encoded
+from phantomdb.query.types.containers import shown_oid, shown_type
+from phantomdb.query.values import Kind, Type
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.values.styles import Styles
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.values.styles import Styles
 
 TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"  # as Bind says it for all values
 _ORIGIN, _TYPE = struct.Struct(">xIh"), struct.Struct(">Ihih")  # of a column; the first byte ends its name

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.frontends.interfaces import Greeting
+from phantomdb.query.plugins.interfaces import Greeting
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.interfaces import Conversation, Host
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.plugins.interfaces import Conversation, Host
+    from phantomdb.query.sessions.session import Session
 
 SSL_REQUEST, GSS_REQUEST = b"\0\0\0\x08\x04\xd2\x16\x2f", b"\0\0\0\x08\x04\xd2\x16\x30"
 _REQUESTS = b"\x04\xd2"  # in place of a version

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import QueryError
+from phantomdb.query.errors import QueryError
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.statements import Statements

@@ -14,15 +14,15 @@ import secrets
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, SyntaxFailure
-from phantomdb.core.query.notices import warning
 from phantomdb.frontends.postgres.backend import Backend
 from phantomdb.frontends.postgres.messages import INT32, UINT32, Fields, ProtocolViolation, message, terminated
+from phantomdb.query.errors import FeatureNotSupported, QueryError, SyntaxFailure
+from phantomdb.query.notices import warning
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.interfaces import Host, Scram
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.output import Output
+    from phantomdb.query.plugins.interfaces import Host, Scram
+    from phantomdb.query.sessions.session import Session
 
 MAJOR_VERSION, CANCEL_REQUEST = 3, 80877102
 MECHANISM, BOUND_MECHANISM = "SCRAM-SHA-256", "SCRAM-SHA-256-PLUS"

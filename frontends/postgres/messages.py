@@ -5,10 +5,10 @@ from __future__ import annotations
 import struct
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.sqlstates import sqlstate_of
-from phantomdb.core.errors.statements import QueryError, StatementCancelled, StatementTimeout
-from phantomdb.core.query.notices import Notice
-from phantomdb.core.support.encodings import decoded
+from phantomdb.query.errors import QueryError, StatementCancelled, StatementTimeout
+from phantomdb.query.notices import Notice
+from phantomdb.query.sqlstates import sqlstate_of
+from phantomdb.query.support.encodings import decoded
 
 INT16, INT32, UINT16, UINT32 = (struct.Struct(layout) for layout in (">h", ">i", ">H", ">I"))
 _STATES = {"unauthorized": "28P01"}

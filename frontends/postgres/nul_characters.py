@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.files.nul_characters import holds_nul, nul_error
-from phantomdb.core.query.notices import Notice
 from phantomdb.frontends.postgres.messages import notice_response
 from phantomdb.frontends.sql.statements import Cursor
+from phantomdb.query.files.nul_characters import holds_nul, nul_error
+from phantomdb.query.notices import Notice
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.statements import Columns
+    from phantomdb.query.sessions.session import Session
 
 _DUMP_CURSOR = "_pg_dump_cursor"  # by which --inserts reads a table
 

@@ -17,12 +17,6 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core.catalog.system.types import TYPES
-from phantomdb.core.errors.statements import CursorNotScrollable, QueryError
-from phantomdb.core.files.formats.fields import type_for
-from phantomdb.core.query.result import Result
-from phantomdb.core.types.containers import shown_oid
-from phantomdb.core.values import TEXT, Kind, Type
 from phantomdb.frontends.postgres.formats import (
     BINARY_FORMAT,
     TEXT_FORMAT,
@@ -41,10 +35,16 @@ from phantomdb.frontends.sql.statements import (
     Statement,
     Statements,
 )
+from phantomdb.query.catalog.system.types import TYPES
+from phantomdb.query.errors import CursorNotScrollable, QueryError
+from phantomdb.query.files.formats.fields import type_for
+from phantomdb.query.result import Result
+from phantomdb.query.types.containers import shown_oid
+from phantomdb.query.values import TEXT, Kind, Type
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.wire.field_reader import ValueReader
     from phantomdb.frontends.postgres._ext.fast_queries import Known
+    from phantomdb.query._ext.wire.field_reader import ValueReader
 
 ANY_NAME = b"*"  # stands for the name of a statement in parse_key()
 FORMATS_MAX = 16  # kept for a statement

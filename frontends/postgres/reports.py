@@ -6,13 +6,13 @@ from itertools import compress
 from operator import ne
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query.notices import Muted, Notice, warning
 from phantomdb.frontends.postgres.messages import INT32, message, notice_response, terminated
+from phantomdb.query.notices import Muted, Notice, warning
 
 if TYPE_CHECKING:
-    from phantomdb.core.notifications.hub import Listener
     from phantomdb.frontends.postgres.output import Output
     from phantomdb.frontends.sql.statements import Statements
+    from phantomdb.query.notifications.hub import Listener
 
 REPORTED = (
     "application_name",

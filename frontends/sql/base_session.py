@@ -13,29 +13,7 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core._ext.rows.work_limit import require_thread
-from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core.activity.history import TEXT_MAX
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    GroupingError,
-    InvalidColumnReference,
-    QueryError,
-    SyntaxFailure,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, facts
-from phantomdb.core.query.fast.dependencies import Dependencies
-from phantomdb.core.query.fast.plans import prepare
-from phantomdb.core.query.result import Result, RowStream
-from phantomdb.core.query.sessions.session import StalePlan
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.core.support.long_calls import enforcing
-from phantomdb.core.values import Type
+from phantomdb.core._ext.support.work_limit import require_thread
 from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_in_order, parameter_values, passed_types
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, Running
 from phantomdb.frontends.sql.binding.collections import CollectionFields
@@ -54,14 +32,36 @@ from phantomdb.frontends.sql.plan_cache import BoundStatement, FastStatements, P
 from phantomdb.frontends.sql.settings import PreparedStatement, SessionConfiguration
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.parse import CHANGES
+from phantomdb.query import context
+from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query.activity.history import TEXT_MAX
+from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Table
+from phantomdb.query.errors import (
+    FeatureNotSupported,
+    GroupingError,
+    InvalidColumnReference,
+    QueryError,
+    SyntaxFailure,
+)
+from phantomdb.query.fast.dependencies import Dependencies
+from phantomdb.query.fast.plans import prepare
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.facts import EFFECTS, LOCKS, MODIFIES, facts
+from phantomdb.query.result import Result, RowStream
+from phantomdb.query.sessions.session import StalePlan
+from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.support.cancellation import Cancellation
+from phantomdb.query.support.long_calls import enforcing
+from phantomdb.query.values import Type
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Function
-    from phantomdb.core.query.fast.statements import Prepared
-    from phantomdb.core.query.planning.slices import Part
-    from phantomdb.core.query.rows.paused import LazyRows
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.catalog.objects import Function
+    from phantomdb.query.executors.rows.paused import LazyRows
+    from phantomdb.query.fast.statements import Prepared
+    from phantomdb.query.planning.slices import Part
+    from phantomdb.query.sessions.session import Session
 
 T = TypeVar("T")
 
@@ -421,7 +421,7 @@ class BaseSqlSession(ABC):
         require_populated(catalog, used)
         tables = [item for item in map(catalog.get, catalog.with_tables_below(used)) if isinstance(item, Table)]
         if any(not column.type.innermost.is_primitive for table in tables for column in table.columns):
-            from phantomdb.core.indexes.stems import require_searchable
+            from phantomdb.query.indexes.stems import require_searchable
 
             require_searchable(tables, tree)
         prepared = None

@@ -13,21 +13,6 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.errors.statements import (
-    GroupingError,
-    IndeterminateDatatype,
-    InvalidColumnReference,
-    QueryError,
-    StatementTooComplex,
-    SyntaxFailure,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import parameter_type
-from phantomdb.core.plans.rewrite import parts_among
-from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type
-from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.sql import settings
 from phantomdb.frontends.sql._ext.passed_values import TypedValues
 from phantomdb.frontends.sql.binding import clauses
@@ -36,6 +21,21 @@ from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import parameter_types, used_values
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, query_of, with_condition
 from phantomdb.frontends.sql.utility import cursors
+from phantomdb.query._ext.text import sql_text
+from phantomdb.query.catalog.system.oids import oid
+from phantomdb.query.errors import (
+    GroupingError,
+    IndeterminateDatatype,
+    InvalidColumnReference,
+    QueryError,
+    StatementTooComplex,
+    SyntaxFailure,
+)
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import parameter_type
+from phantomdb.query.plans.rewrite import parts_among
+from phantomdb.query.values import JSON, NULL, TEXT, Kind, Type
+from phantomdb.query.values.numbers import capped_int
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.base_session import BaseSqlSession

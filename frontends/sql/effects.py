@@ -1,11 +1,11 @@
-"""The effects (core/access/effects.py) of a text that a client sends again, before it runs."""
+"""The effects (query/access/effects.py) of a text that a client sends again, before it runs."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.syntax.parse import split
+from phantomdb.query.errors import QueryError
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.base_session import BaseSqlSession

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.query.errors import InvalidParameterValue
 
 # Python's codec for each of PostgreSQL's names. SQL_ASCII means that nothing is converted.
 CODECS = {

@@ -6,16 +6,16 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.frontends import frontend
-from phantomdb.core.frontends.services import BoundChange
 from phantomdb.frontends.sql.binding.changes import ChangeBinder
 from phantomdb.frontends.sql.syntax import parse
+from phantomdb.query.plugins import frontend
+from phantomdb.query.plugins.services import BoundChange
 
 if TYPE_CHECKING:
-    from phantomdb.core.plans import plan
-    from phantomdb.core.plans.builder import Builder
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.values import Type
+    from phantomdb.query.plans import plan
+    from phantomdb.query.plans.builder import Builder
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.values import Type
 
 
 def bind_change(

@@ -16,24 +16,7 @@ from decimal import Decimal
 from itertools import chain, product
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core._ext.rows.runs.statements import KnownTexts
-from phantomdb.core._ext.rows.work_limit import require_thread
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors.statements import (
-    CharacterNotInRepertoire,
-    FeatureNotSupported,
-    QueryError,
-    StatementTooComplex,
-    SyntaxFailure,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import only_reads
-from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS
-from phantomdb.core.query.fast.control import Control
-from phantomdb.core.query.fast.statements import Prepared
-from phantomdb.core.query.result import Result, RowStream
-from phantomdb.core.values.parameters import own_values
+from phantomdb.core._ext.support.work_limit import require_thread
 from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_simple, fast_key, parameter_values, passed_types
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import PLAIN, FastKey, Parameters, parameter_types, representative
@@ -51,16 +34,33 @@ from phantomdb.frontends.sql.syntax.lifting import (
     with_parameter_lists,
 )
 from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS, row_text
+from phantomdb.query._ext.rows.runs.statements import KnownTexts
+from phantomdb.query._ext.text import sql_text
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.errors import (
+    CharacterNotInRepertoire,
+    FeatureNotSupported,
+    QueryError,
+    StatementTooComplex,
+    SyntaxFailure,
+)
+from phantomdb.query.fast.control import TAGS as CONTROL_TAGS
+from phantomdb.query.fast.control import Control
+from phantomdb.query.fast.statements import Prepared
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.facts import only_reads
+from phantomdb.query.result import Result, RowStream
+from phantomdb.query.values.parameters import own_values
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Function
-    from phantomdb.core.context import Configuration
-    from phantomdb.core.plans.builder import Builder
-    from phantomdb.core.query.live.queries import LiveQuery
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.values import Type
     from phantomdb.frontends.sql.binding.scope import Variables
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.catalog.objects import Function
+    from phantomdb.query.context import Configuration
+    from phantomdb.query.live.queries import LiveQuery
+    from phantomdb.query.plans.builder import Builder
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.values import Type
 
 T = TypeVar("T")
 _WITH_PARAMETERS = {"", "SELECT", "WITH", "VALUES", "INSERT", "UPDATE", "DELETE", "MERGE", "EXPLAIN"}
@@ -159,7 +159,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         if is_collection and not _LOOSE.isdisjoint(map(type, chain.from_iterable(rows))):  # see _liftable()
             return None
         if session.catalog.has_functions:
-            from phantomdb.core.query.changes.stable_calls import stable_defaults
+            from phantomdb.query.changes.stable_calls import stable_defaults
 
             if stable_defaults(session.catalog, first.statement.table):
                 return None
@@ -299,7 +299,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
         if (given := with_frames(text, parameters)) is None:
             return None
-        from phantomdb.core.files.queried import repeatable
+        from phantomdb.query.files.queried import repeatable
 
         text, parameters, frames = given
         frames = {path: repeatable(frame) for path, frame in frames.items()}
@@ -468,7 +468,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         parameters, own = own_values(parameters), SqlSession(self.session.another())
         mismatches: Counter[tuple[str, ...]] = Counter()
 
-        from phantomdb.core.query.live.queries import BoundQuery, LiveQuery, LiveResult
+        from phantomdb.query.live.queries import BoundQuery, LiveQuery, LiveResult
 
         def bind() -> BoundQuery:
             bound = own.bind(statements[0], parameters, mismatches)

@@ -12,10 +12,10 @@ from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.syntax.extensions import placeholders
 from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in, split
+from phantomdb.query.errors import FeatureNotSupported, SyntaxFailure
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -14,21 +14,21 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.catalog.objects import Function, Index, Schema, Table, View
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.values import BIGINT, OID, TEXT, Kind, Type
-from phantomdb.core.values.casts import Caster, caster
 from phantomdb.frontends.sql.binding.datatypes import type_named, type_of
 from phantomdb.frontends.sql.syntax.lifting import Liftable
 from phantomdb.frontends.sql.syntax.parse import Statement, change_in, names_of, nodes_in
+from phantomdb.query._ext.text import sql_text
+from phantomdb.query.catalog.objects import Function, Index, Schema, Table, View
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import walk
+from phantomdb.query.values import BIGINT, OID, TEXT, Kind, Type
+from phantomdb.query.values.casts import Caster, caster
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.catalog.catalog import Catalog
 
 _COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
 _COMPARED = {"AEXPR_IN", "AEXPR_BETWEEN", "AEXPR_NOT_BETWEEN", "AEXPR_LIKE", "AEXPR_ILIKE"}

@@ -6,11 +6,11 @@ import datetime
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from phantomdb.core.errors.statements import UndefinedParameter
-from phantomdb.core.plans.builder import type_of_value
-from phantomdb.core.values import BIGINT, INT, TYPES_BY_CLASS, Kind, Type, array, uuid_class
-from phantomdb.core.values.parameters import is_wide
 from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_in_order, parameter_values
+from phantomdb.query.errors import UndefinedParameter
+from phantomdb.query.plans.builder import type_of_value
+from phantomdb.query.values import BIGINT, INT, TYPES_BY_CLASS, Kind, Type, array, uuid_class
+from phantomdb.query.values.parameters import is_wide
 
 Parameters = Sequence[object] | Mapping[str, object]
 FastKey = tuple[str, *tuple[type, ...]]  # a text, and the class of each of its parameters

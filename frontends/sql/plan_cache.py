@@ -9,25 +9,25 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.runs.statements import ParameterOrder
-from phantomdb.core._ext.rows.work_limit import require_thread
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
-from phantomdb.core.plans import plan
-from phantomdb.core.query.engine import SharedCache
-from phantomdb.core.query.fast.statements import Prepared
-from phantomdb.core.support.bounded import Bounded
+from phantomdb.core._ext.support.work_limit import require_thread
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.extensions import with_named_subscripts
 from phantomdb.frontends.sql.syntax.lifting import Template
+from phantomdb.query._ext.rows.runs.statements import ParameterOrder
+from phantomdb.query._ext.text import sql_text
+from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA
+from phantomdb.query.engine import SharedCache
+from phantomdb.query.fast.statements import Prepared
+from phantomdb.query.plans import plan
+from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.core.access.effects import Effects
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.fast.dependencies import Dependencies
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.values import Type
+    from phantomdb.query.access.effects import Effects
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.fast.dependencies import Dependencies
+    from phantomdb.query.result import Result
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.values import Type
 
 CACHED_TEXTS = 1000
 CACHED_TREES = 8  # of texts that have come only once; older trees would burden the garbage collector
@@ -62,7 +62,7 @@ class BoundStatement(Struct, frozen=True):
         return session.execute(self.statement, values, self.tag, self.used, self.version)
 
     def effects(self, catalog: Catalog) -> Effects:
-        from phantomdb.core.access.effects import effects_of  # only a server asks
+        from phantomdb.query.access.effects import effects_of  # only a server asks
 
         return effects_of(self.statement, catalog) if self.prepared is None else self.prepared.effects
 

@@ -1,4 +1,4 @@
-"""The hash slot that a text and its parameters name (core/query/planning/routes.py), found without binding it again.
+"""The hash slot that a text and its parameters name (query/planning/routes.py), found without binding it again.
 
     text --lift()--> shape, constants       shape --> TextRoute --parameters, constants--> hash slot
 
@@ -17,29 +17,29 @@ from functools import partial
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import type_of_value
-from phantomdb.core.plans.facts import AGGREGATE, ROUTINE, facts, traits_of
-from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.fast.brevity import is_brief_setting
-from phantomdb.core.query.planning.routes import FunctionBodies, HashedColumn, Route, hash_slot_function, route_of
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import Type
-from phantomdb.core.values.casts import caster
 from phantomdb.frontends.sql._ext.passed_values import passed_types
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
+from phantomdb.query._ext.text import sql_text
+from phantomdb.query.errors import QueryError
+from phantomdb.query.fast.brevity import is_brief_setting
+from phantomdb.query.planning.routes import FunctionBodies, HashedColumn, Route, hash_slot_function, route_of
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import type_of_value
+from phantomdb.query.plans.facts import AGGREGATE, ROUTINE, facts, traits_of
+from phantomdb.query.plans.rewrite import walk
+from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.values import Type
+from phantomdb.query.values.casts import caster
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.storage import CatalogCache
-    from phantomdb.core.query.fast.statements import Prepared
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.base_session import BaseSqlSession
+    from phantomdb.query.catalog.storage import CatalogCache
+    from phantomdb.query.fast.statements import Prepared
+    from phantomdb.query.sessions.session import Session
 
 FRESH_S = 10.0  # of a route; the table may have been altered, or have become another
 FIRST_S = 0.05  # of the finding that a call of a function has none; it doubles each time
@@ -243,7 +243,7 @@ def _route_by_policies(sql: BaseSqlSession, bound: Bound) -> tuple[Route, Sequen
 
 
 def _of_session(expression: plan.Expression) -> OfSession | None:
-    from phantomdb.core.access.values import run_values
+    from phantomdb.query.access.values import run_values
 
     if not is_brief_setting(expression):
         return None

@@ -19,29 +19,7 @@ from itertools import cycle
 from operator import is_
 from typing import IO, TYPE_CHECKING, NamedTuple, TypeVar, cast
 
-from phantomdb.core import context
-from phantomdb.core._ext.rows.runs.statements import RunCounter
-from phantomdb.core.activity.texts import normalized
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain
-from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of
-from phantomdb.core.catalog.system.types import LISTED_TYPES, VOID_OID
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    NoActiveTransaction,
-    QueryError,
-    SyntaxFailure,
-    UndefinedObject,
-)
-from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS
-from phantomdb.core.query.fast.control import Control
-from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS
-from phantomdb.core.query.fast.statements import Prepared
-from phantomdb.core.query.notices import warning
-from phantomdb.core.query.result import Result
-from phantomdb.core.types import UserRange
-from phantomdb.core.values import VOID, Composite, Enumeration, Type, array, composed, enumerated
-from phantomdb.core.values.time_zones import zone_named
 from phantomdb.frontends.sql import descriptions, settings
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.descriptions import Columns, Description
@@ -56,12 +34,34 @@ from phantomdb.frontends.sql.syntax.parse import AFTER_FAILURE, CHANGES, OF_SAVE
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
+from phantomdb.query import context
+from phantomdb.query._ext.rows.runs.statements import RunCounter
+from phantomdb.query.activity.texts import normalized
+from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Domain
+from phantomdb.query.catalog.system.oids import ARRAY, TYPE, id_of
+from phantomdb.query.catalog.system.types import LISTED_TYPES, VOID_OID
+from phantomdb.query.errors import (
+    FeatureNotSupported,
+    NoActiveTransaction,
+    QueryError,
+    SyntaxFailure,
+    UndefinedObject,
+)
+from phantomdb.query.fast.control import TAGS as CONTROL_TAGS
+from phantomdb.query.fast.control import Control
+from phantomdb.query.fast.parameters import FALLBACK_ERRORS
+from phantomdb.query.fast.statements import Prepared
+from phantomdb.query.notices import warning
+from phantomdb.query.result import Result
+from phantomdb.query.types import UserRange
+from phantomdb.query.values import VOID, Composite, Enumeration, Type, array, composed, enumerated
+from phantomdb.query.values.time_zones import zone_named
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.values.styles import Styles
     from phantomdb.frontends.sql.frontend import SqlSession
     from phantomdb.frontends.sql.plan_cache import BoundStatement
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.values.styles import Styles
 
 __all__ = [
     "Columns",
@@ -212,7 +212,7 @@ class Statements:
             case Domain() as domain:
                 return domain.type
             case UserRange() as item:
-                from phantomdb.core.catalog.types.ranges import type_of_range
+                from phantomdb.query.catalog.types.ranges import type_of_range
 
                 return type_of_range(catalog, item)
         raise UndefinedObject(f"type with OID {oid} does not exist")
@@ -569,7 +569,7 @@ class Statements:
 
 
 class _Conversion:
-    """A statement's context (core/context.py) that computes only what a conversion asks for."""
+    """A statement's context (query/context.py) that computes only what a conversion asks for."""
 
     def __init__(self, session: Session) -> None:
         self._session = session

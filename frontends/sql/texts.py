@@ -14,15 +14,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from phantomdb.core.errors import PhantomError, WriteSetFull
-from phantomdb.core.errors.statements import NoActiveTransaction
-from phantomdb.core.query.result import Result
-from phantomdb.core.query.sessions.implicit import SessionTries, run_implicit
-from phantomdb.core.query.sessions.partial_commits import note_partial_commit
-from phantomdb.core.query.sessions.runner import is_large
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.settings import set_modes
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query.errors import NoActiveTransaction
+from phantomdb.query.result import Result
+from phantomdb.query.sessions.implicit import SessionTries, run_implicit
+from phantomdb.query.sessions.partial_commits import note_partial_commit
+from phantomdb.query.sessions.runner import is_large
 
 _SEPARATE = ("BEGIN", "COMMIT", "ROLLBACK", "alone")  # these are no part of an implicit transaction
 _ONE_BY_ONE = "the text writes more than a transaction may: its statements are committed one by one"

@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from copy import deepcopy
 from typing import TYPE_CHECKING
 
-from phantomdb.core.values import VOID, Type
 from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in
+from phantomdb.query.values import VOID, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

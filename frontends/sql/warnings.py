@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import walk
+from phantomdb.query.catalog.objects import Table, View
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import walk
 
 if TYPE_CHECKING:
-    from phantomdb.core.values.styles import Styles
+    from phantomdb.query.values.styles import Styles
 
 
 def of_styles(used: Iterable[object], styles: Styles) -> Iterator[str]:

@@ -28,20 +28,20 @@ from phantomdb.app.jobs.definition import Job
 from phantomdb.app.jobs.schedule import Schedule
 from phantomdb.app.migration_files import Migration, read_folder
 from phantomdb.app.migrations import migrate, pending
-from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument, MigrationFailed
-from phantomdb.core.errors.statements import InvalidDefinition
-from phantomdb.core.python_functions.registered import PythonFunction, described_function
-from phantomdb.core.python_functions.registration import set_functions
-from phantomdb.core.python_functions.validated import Validated
-from phantomdb.core.python_functions.validation import Validator
-from phantomdb.core.python_functions.versions import version_of
+from phantomdb.embedded.database import Database
 from phantomdb.frontends.graphql.cache import GraphqlCache
 from phantomdb.frontends.graphql.fields.resolvers import Resolver, role_names
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.python.signatures import resolver
 from phantomdb.frontends.graphql.python.types import Enumerated, Record, parts_of, require_distinct_names
 from phantomdb.frontends.graphql.stored import StoredOperations
+from phantomdb.query.errors import InvalidDefinition
+from phantomdb.query.python_functions.registered import PythonFunction, described_function
+from phantomdb.query.python_functions.registration import set_functions
+from phantomdb.query.python_functions.validated import Validated
+from phantomdb.query.python_functions.validation import Validator
+from phantomdb.query.python_functions.versions import version_of
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.users.identity import LoginHook
 
@@ -52,11 +52,11 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp
 
     from phantomdb.client.awaited.database import AsyncDatabase
-    from phantomdb.core.consumers.batches import RunsSql
-    from phantomdb.core.python_functions.context import Context
-    from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.roles import AnyRole
     from phantomdb.interface import AnyDatabase
+    from phantomdb.query.consumers.batches import RunsSql
+    from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.python_functions.context import Context
+    from phantomdb.query.roles import AnyRole
     from phantomdb.server.apps import CatchUp
 
 F = TypeVar("F", bound=Callable[..., object])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 from urllib.parse import unquote
 
-from phantomdb.core.catalog.objects import DEFAULT_DATABASE
+from phantomdb.query.catalog.objects import DEFAULT_DATABASE
 from phantomdb.server.graphql.http import PATH
 from phantomdb.server.parts import application_of
 from phantomdb.server.routes.databases import prefix_of

@@ -6,12 +6,12 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from phantomdb.core.python_functions.context import Context
-from phantomdb.core.query.sessions.program_transactions import SessionTransaction
+from phantomdb.query.python_functions.context import Context
+from phantomdb.query.sessions.program_transactions import SessionTransaction
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
-    from phantomdb.core.roles import AnyRole
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.roles import AnyRole
 
 
 @contextmanager

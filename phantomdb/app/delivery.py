@@ -25,21 +25,21 @@ from phantomdb.app import stored_changes
 from phantomdb.app.jobs.queue import Entry, Failure, Queue, is_passing, seconds_until
 from phantomdb.app.jobs.worker import POLL_S, NotRun, Worker, require_run
 from phantomdb.app.migrations import is_migration
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Table
-from phantomdb.core.consumers import positions
 from phantomdb.core.errors import DatabaseClosed, FeedLost, PhantomError
-from phantomdb.core.errors.statements import InvalidDefinition, QueryError, UndefinedDatabase
-from phantomdb.core.python_functions.context import Context, Row, call_with_context, run_until_committed
-from phantomdb.core.tables.changes import RowBatch, RowChange, converted
-from phantomdb.core.values.json_outputs import encode, interoperable, json_rows
-from phantomdb.core.values.outputs import Form, python_rows, stored_rows
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, Table
+from phantomdb.query.consumers import positions
+from phantomdb.query.errors import InvalidDefinition, QueryError, UndefinedDatabase
+from phantomdb.query.python_functions.context import Context, Row, call_with_context, run_until_committed
+from phantomdb.query.tables.changes import RowBatch, RowChange, converted
+from phantomdb.query.values.json_outputs import encode, interoperable, json_rows
+from phantomdb.query.values.outputs import Form, python_rows, stored_rows
 
 if TYPE_CHECKING:
-    from phantomdb.core.consumers.batches import ConsumerBatch
-    from phantomdb.core.consumers.stream import ConsumerStream
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.query.sessions.methods import ProgramSession
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.consumers.batches import ConsumerBatch
+    from phantomdb.query.consumers.stream import ConsumerStream
+    from phantomdb.query.result import Result
+    from phantomdb.query.sessions.methods import ProgramSession
 
 PARK = """INSERT INTO job.queue (name, arguments, run_at, row_key, row_values)
     VALUES (?, ?::text::json, coalesce(?, now()), ?, ?) RETURNING id"""

@@ -21,19 +21,19 @@ from typing import TYPE_CHECKING
 
 from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.core.errors import MigrationFailed, PhantomError, RetryableConflict
-from phantomdb.core.errors.statements import LockNotAvailable, QueryError, UndefinedTable, WrongObjectType
-from phantomdb.core.python_functions.results import require_finished
-from phantomdb.core.query.sessions.settings import IN_MIGRATION
+from phantomdb.query._ext.text import sql_text
+from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range
+from phantomdb.query.errors import LockNotAvailable, QueryError, UndefinedTable, WrongObjectType
+from phantomdb.query.python_functions.results import require_finished
+from phantomdb.query.sessions.settings import IN_MIGRATION
 from phantomdb.server.apps import FAILOVER_ERRORS
 from phantomdb.server.ending import Terminated
 
 if TYPE_CHECKING:
     from phantomdb.app.migration_files import Migration
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.interface import AnyDatabase, AnySession
+    from phantomdb.query.sessions.session import Session
 
 HISTORY = "migration.applied"
 # Row security without a policy keeps the rows from all but the admin.

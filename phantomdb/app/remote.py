@@ -20,17 +20,17 @@ from msgspec.structs import replace
 
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.statements import response_of
-from phantomdb.core.database import Database
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError
-from phantomdb.core.errors.statements import FeatureNotSupported, GraphqlFailed, ReadOnlyTransaction
-from phantomdb.core.functions.text.quoting import quote_literal
-from phantomdb.core.python_functions.context import Context, Parameters
-from phantomdb.core.roles import CLAIMS, Role
-from phantomdb.core.tables.subscription import Subscription
+from phantomdb.embedded.database import Database
 from phantomdb.frontends.graphql.cache import SCHEMAS
 from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError
 from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSession, GraphqlSubscription
 from phantomdb.frontends.graphql.limits import LIMITS
+from phantomdb.query.errors import FeatureNotSupported, GraphqlFailed, ReadOnlyTransaction
+from phantomdb.query.functions.text.quoting import quote_literal
+from phantomdb.query.python_functions.context import Context, Parameters
+from phantomdb.query.roles import CLAIMS, Role
+from phantomdb.query.tables.subscription import Subscription
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.graphql.requests import errors_of, was_refused
 from phantomdb.server.service import Service
@@ -38,11 +38,11 @@ from phantomdb.server.service import Service
 if TYPE_CHECKING:
     from phantomdb.client.api import DatabaseMethods
     from phantomdb.client.streams import RemoteSubscription
-    from phantomdb.core.frontends.responses import GraphqlResponse
-    from phantomdb.core.query.engine import Application
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.collection import Collection
+    from phantomdb.query.engine import Application
+    from phantomdb.query.plugins.responses import GraphqlResponse
+    from phantomdb.query.result import Result
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.options import ServerOptions
 
 T = TypeVar("T")

@@ -13,11 +13,11 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.types.ranges.data_types import RangeType, SpanType
-from phantomdb.core.values import Type, class_of, in_documents
 from phantomdb.frontends.graphql.schema.names import Names, type_name
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA
+from phantomdb.query.types.ranges.data_types import RangeType, SpanType
+from phantomdb.query.values import Type, class_of, in_documents
 
 if TYPE_CHECKING:
     from phantomdb.interface import AnySession

@@ -11,16 +11,16 @@ from hashlib import blake2b
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
-from phantomdb.core.tables.changes import RowBatch, RowChange, converted, key_types
-from phantomdb.core.values.outputs import document_rows, python_rows_of_documents
 from phantomdb.protocol.types import type_of_wire, type_to_wire
 from phantomdb.protocol.values import packed, unpacked
+from phantomdb.query.errors import DependentObjects, FeatureNotSupported
+from phantomdb.query.tables.changes import RowBatch, RowChange, converted, key_types
+from phantomdb.query.values.outputs import document_rows, python_rows_of_documents
 
 if TYPE_CHECKING:
-    from phantomdb.core.python_functions.context import Row
-    from phantomdb.core.query.sessions.methods import ProgramSession
-    from phantomdb.core.query.sessions.program_transactions import SessionTransaction
+    from phantomdb.query.python_functions.context import Row
+    from phantomdb.query.sessions.methods import ProgramSession
+    from phantomdb.query.sessions.program_transactions import SessionTransaction
 
 FORMAT = 1
 ALL_ROWS = b""  # the row_key of TRUNCATE and the like

@@ -1,4 +1,4 @@
-"""Sessions, locks and statements of all processes, shown as those of one: implements Nodes of core/activity/."""
+"""Sessions, locks and statements of all processes, shown as those of one: implements Nodes of query/activity/."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.attached.messages import Handlers
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core.activity import reports
-from phantomdb.core.activity.backends import Backends
-from phantomdb.core.activity.messages import Nodes, Report, StatementReport, TrafficTotals
+from phantomdb.query.activity import reports
+from phantomdb.query.activity.backends import Backends
+from phantomdb.query.activity.messages import Nodes, Report, StatementReport, TrafficTotals
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink
-    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.query.engine import QueryEngine
 
 Q = TypeVar("Q")
 A = TypeVar("A")

@@ -11,11 +11,11 @@ from phantomdb.attached import messages
 from phantomdb.attached.activity import AskingOwner
 from phantomdb.attached.sequences import WorkerSequences
 from phantomdb.attached.store import AttachedStore
-from phantomdb.core.database import Database
-from phantomdb.core.instance import MEMORY, Use, use_alone
 from phantomdb.core.options import Options
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
-from phantomdb.core.support.signatures import like
+from phantomdb.embedded.database import Database
+from phantomdb.embedded.instance import MEMORY, Use, use_alone
+from phantomdb.query.support.signatures import like
 
 Path = str | os.PathLike[str]
 

@@ -21,12 +21,12 @@ from msgspec import Raw, Struct
 from phantomdb.cluster.locks.messages import Weak
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.options import StoredValue
 from phantomdb.core.storage.locks import Mode, Target
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.errors import described, error_of
 from phantomdb.protocol.sockets import NO_SIGNAL
+from phantomdb.query.errors import StatementCancelled
 
 Q = TypeVar("Q")
 A = TypeVar("A")

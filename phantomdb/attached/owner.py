@@ -21,7 +21,6 @@ from phantomdb.attached.session import WorkerSession
 from phantomdb.attached.sharing import SharingStore
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
 from phantomdb.core.errors import DatabaseClosed, PhantomError
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.storage.attachments import FENCE, FENCE_BYTES, end_attachments
 from phantomdb.core.storage.file_names import ATTACHED
 from phantomdb.core.storage.locks import Target
@@ -31,9 +30,10 @@ from phantomdb.core.version import __version__
 from phantomdb.protocol._ext.attached.holders import Holders
 from phantomdb.protocol._ext.attached.numbers import FILE_BYTES, SharedNumbers
 from phantomdb.protocol.errors import described
+from phantomdb.query.errors import FeatureNotSupported
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
+    from phantomdb.embedded.database import Database
 
 Q = TypeVar("Q")
 A = TypeVar("A")

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from phantomdb.attached.store import AttachedStore
     from phantomdb.cluster.transactions.router import ClusterRouter
     from phantomdb.cluster.transactions.service import Transactions
-    from phantomdb.core.catalog.sequences import SequenceStore
+    from phantomdb.query.catalog.sequences import SequenceStore
 
 Q = TypeVar("Q")
 A = TypeVar("A")

@@ -11,17 +11,17 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.locks.leading_table import LeadingTable
-from phantomdb.core.database import Database
-from phantomdb.core.instance import Use, use
 from phantomdb.core.storage.attachments import end_attachments, path_by_descriptor
 from phantomdb.core.storage.file_names import all_numbered
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
+from phantomdb.embedded.database import Database
+from phantomdb.embedded.instance import Use, use
 from phantomdb.protocol._ext.attached.sharing import SharingEngine
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.search.pieces import PieceCache
     from phantomdb.core.options import Options
+    from phantomdb.query._ext.search.pieces import PieceCache
 
 
 class _Engine(SharingEngine):

@@ -22,7 +22,6 @@ from phantomdb.cluster.locks import messages as lock_messages
 from phantomdb.cluster.locks.messages import Strong, Who
 from phantomdb.core._ext.storage.engine import DURABILITIES
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.attachments import path_by_descriptor
@@ -36,13 +35,14 @@ from phantomdb.core.version import __version__
 from phantomdb.protocol._ext.attached.engine import AttachedEngine
 from phantomdb.protocol._ext.attached.numbers import SharedNumbers
 from phantomdb.protocol.errors import ConnectionLost
+from phantomdb.query.errors import FeatureNotSupported
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from phantomdb.core._ext.search.pieces import PieceCache
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.feed import Feed, Wanted
+    from phantomdb.query._ext.search.pieces import PieceCache
 
 DESCRIPTOR_COUNT = 5  # that follow the Welcome
 NO_VALUE_LOG = 1 << 30  # as a threshold: all values stay in the writes, and the owner moves the large ones

@@ -398,9 +398,9 @@ def import_(
     """
     from phantomdb.cli import transfer
     from phantomdb.core.errors import InvalidArgument
-    from phantomdb.core.files.detection.source import Dialect
-    from phantomdb.core.files.importing import Import
-    from phantomdb.core.files.names import Name
+    from phantomdb.query.files.detection.source import Dialect
+    from phantomdb.query.files.importing import Import
+    from phantomdb.query.files.names import Name
 
     modes = [name for name, chosen in (("create", create), ("append", append), ("replace", replace)) if chosen]
     if len(modes) > 1:
@@ -638,7 +638,7 @@ def add_key(
     ] = "reader",
 ) -> None:
     """Create a key and print it, once. A running server accepts it at once."""
-    from phantomdb.core.roles import role_named
+    from phantomdb.query.roles import role_named
     from phantomdb.server.keys import add
 
     typer.echo(add(directory, name, chosen := role_named(role)))

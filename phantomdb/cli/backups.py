@@ -9,15 +9,15 @@ from pathlib import Path
 import typer
 
 import phantomdb
+from phantomdb.backups import archive as archives
+from phantomdb.backups import verification
+from phantomdb.backups.archive import Archive
+from phantomdb.backups.contents import Span, shown
+from phantomdb.backups.files import file_named
+from phantomdb.backups.places import Patient, Place, place_at
+from phantomdb.backups.restore import restore as restore_archive
 from phantomdb.cli.exit_status import EXIT_FAILED, fail
 from phantomdb.cli.output import console, print_facts, print_json, print_table, progress, size
-from phantomdb.core.backups import archive as archives
-from phantomdb.core.backups import verification
-from phantomdb.core.backups.archive import Archive
-from phantomdb.core.backups.contents import Span, shown
-from phantomdb.core.backups.files import file_named
-from phantomdb.core.backups.places import Patient, Place, place_at
-from phantomdb.core.backups.restore import restore as restore_archive
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.storage.history import history_of
 from phantomdb.server import keys

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from phantomdb.cli.drawing import Rows
-from phantomdb.core.errors.statements import UndefinedTable
-from phantomdb.core.values import TEXT
+from phantomdb.query.errors import UndefinedTable
+from phantomdb.query.values import TEXT
 
 _OWN = "n.nspname NOT IN ('pg_catalog', 'information_schema')"
 _KINDS = "CASE c.relkind WHEN 'r' THEN 'table' WHEN 'v' THEN 'view' WHEN 'S' THEN 'sequence' WHEN 'i' THEN 'index' END"

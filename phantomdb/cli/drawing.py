@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from phantomdb.core.values import Kind, Type
-from phantomdb.core.values.casts import output_text
+from phantomdb.query.values import Kind, Type
+from phantomdb.query.values.casts import output_text
 
 FORMATS = ("table", "csv", "jsonl", "markdown")
 NULL = "NULL"
@@ -154,9 +154,9 @@ def markdown(result: Rows) -> str:
 
 
 def _file(kind: str, result: Rows) -> str:
-    from phantomdb.core.files.export import write
-    from phantomdb.core.files.files import FileFormat
-    from phantomdb.core.query.result import result_of
+    from phantomdb.query.files.export import write
+    from phantomdb.query.files.files import FileFormat
+    from phantomdb.query.result import result_of
 
     file = io.BytesIO()
     write(

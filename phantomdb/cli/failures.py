@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from phantomdb.cli.drawing import shown, width_of
 from phantomdb.cli.words import KEYWORDS
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import (
+from phantomdb.query.errors import (
     QueryError,
     SyntaxFailure,
     UndefinedColumn,

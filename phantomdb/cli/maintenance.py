@@ -141,7 +141,7 @@ def restore(backup: Path, folder: Path, time_text: str | None) -> None:
             db.checkpoint(folder.absolute())
         console().print(f"{backup} is copied to {folder.absolute()}", markup=False)
         return
-    from phantomdb.core.backups.point_in_time import restore_as_of
+    from phantomdb.backups.point_in_time import restore_as_of
 
     as_of = time_of(time_text)
     with _open_backup(backup) as db, progress("restoring"):

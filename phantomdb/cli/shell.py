@@ -23,7 +23,7 @@ from phantomdb.cli.shell_state import CommandError, Leave, ShellState
 from phantomdb.cli.statements import StatementScanner
 from phantomdb.cli.targets import opened
 from phantomdb.core.errors import InvalidArgument, PhantomError
-from phantomdb.core.errors.statements import BadFileFormat
+from phantomdb.query.errors import BadFileFormat
 
 if TYPE_CHECKING:
     from phantomdb.cli.plain_terminal import PlainTerminal
@@ -84,7 +84,7 @@ class Shell(ShellState):
         """Run the lines of a file."""
         if self.include_depth >= INCLUDES_MAX:
             raise CommandError(f"\\i: more than {INCLUDES_MAX} nested files")
-        from phantomdb.core.files.scripts import opened_script
+        from phantomdb.query.files.scripts import opened_script
 
         before = self.scanner, self.data, self.is_script, self._open_dumps
         self.scanner, self.data, self.is_script, self._open_dumps = StatementScanner(), None, True, 0
@@ -129,8 +129,8 @@ def run_shell(
 
 def piped_lines() -> Iterator[str]:
     """Standard input as it arrives, whatever the locale. Raises CharacterNotInRepertoire if it is not UTF-8."""
-    from phantomdb.core.files.decoding import decoded
-    from phantomdb.core.files.scripts import option_of_script
+    from phantomdb.query.files.decoding import decoded
+    from phantomdb.query.files.scripts import option_of_script
 
     return decoded(sys.stdin.buffer, "utf-8", option_of_script)
 

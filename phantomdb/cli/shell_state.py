@@ -26,9 +26,9 @@ from phantomdb.cli.drawing import Rows, drawer, shown
 from phantomdb.cli.failures import described
 from phantomdb.cli.statements import StatementScanner
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedDatabase, UndefinedFunction
-from phantomdb.core.functions.text.quoting import quote_ident
-from phantomdb.core.query.result.converted import as_stored
+from phantomdb.query.errors import FeatureNotSupported, UndefinedDatabase, UndefinedFunction
+from phantomdb.query.functions.text.quoting import quote_ident
+from phantomdb.query.result.converted import as_stored
 
 if TYPE_CHECKING:
     from phantomdb.cli.catalog import Names
@@ -383,7 +383,7 @@ def page(text: str, output: TextIO) -> None:
 
 def sql_session(db: phantomdb.Database | RemoteDatabase, name: str | None = None) -> Any:
     if isinstance(db, phantomdb.Database):
-        from phantomdb.core.frontends import frontend
+        from phantomdb.query.plugins import frontend
 
         return frontend("sql").session(db.session(name))
     from phantomdb.client.pool import Pool

@@ -22,13 +22,13 @@ from phantomdb.client.streams import (
 )
 from phantomdb.client.transactions import Transaction
 from phantomdb.client.upkeep import EmbeddedOnly
-from phantomdb.core.database import Database
-from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.transactions import Isolation
-from phantomdb.core.support.hints import DATABASE, missing
 from phantomdb.core.support.resource import Resource
-from phantomdb.core.support.signatures import Unbound, like, take_defaults
+from phantomdb.embedded.database import Database
 from phantomdb.protocol.servers import Target
+from phantomdb.query.roles import AnyRole
+from phantomdb.query.support.hints import DATABASE, missing
+from phantomdb.query.support.signatures import Unbound, like, take_defaults
 
 if TYPE_CHECKING:
     from phantomdb.client.awaited.streams import AsyncSubscription

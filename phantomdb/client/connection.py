@@ -18,8 +18,6 @@ from phantomdb.client.dialing import Dialer, Watch
 from phantomdb.client.states import LOST_BLOCK, NONE, ConnectionState, SessionState
 from phantomdb.client.texts import Effect, looks_like_query
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
-from phantomdb.core.frontends.responses import GraphqlResponse
-from phantomdb.core.values import Type
 from phantomdb.protocol.answers import Documents, Done, Failure, Message, Rows, State
 from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import (
@@ -33,6 +31,8 @@ from phantomdb.protocol.errors import (
     error_of,
 )
 from phantomdb.protocol.transport import Patience, Transport, within
+from phantomdb.query.plugins.responses import GraphqlResponse
+from phantomdb.query.values import Type
 
 T = TypeVar("T")
 RETRY_TIMEOUT_S = 30.0  # for a server that was lost in the middle of a call

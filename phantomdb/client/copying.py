@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING, Unpack
 from phantomdb.client.connection import Connection
 from phantomdb.client.files import download_part
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
-from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError, InvalidArgument
-from phantomdb.core.instance import MEMORY
 from phantomdb.core.options import Options
 from phantomdb.core.storage.building import building
 from phantomdb.core.storage.file_names import API_KEYS, is_ours
 from phantomdb.core.storage.permissions import private_file
-from phantomdb.core.support.signatures import take_defaults
+from phantomdb.embedded.database import Database
+from phantomdb.embedded.instance import MEMORY
 from phantomdb.protocol.answers import Written
+from phantomdb.query.support.signatures import take_defaults
 
 if TYPE_CHECKING:
     from phantomdb.core.options.arguments import OptionArguments

@@ -25,18 +25,18 @@ from phantomdb.client.threads import Threads
 from phantomdb.client.transactions import settings_now
 from phantomdb.client.turns import Attempts
 from phantomdb.client.upkeep import EmbeddedOnly, value_of
-from phantomdb.core.consumers.batches import ConsumerBatch
-from phantomdb.core.database import Database
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.methods import ChangeMethods
-from phantomdb.core.query.result import Result
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, finished
 from phantomdb.core.support.generators import generator_of_block
-from phantomdb.core.support.savepoints import SavepointGuard
-from phantomdb.core.support.signatures import like
-from phantomdb.core.tables.changes import RowBatch
+from phantomdb.embedded.database import Database
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
+from phantomdb.query.consumers.batches import ConsumerBatch
+from phantomdb.query.methods import ChangeMethods
+from phantomdb.query.result import Result
+from phantomdb.query.support.savepoints import SavepointGuard
+from phantomdb.query.support.signatures import like
+from phantomdb.query.tables.changes import RowBatch
 
 if TYPE_CHECKING:
     from phantomdb.client.documents import RemoteDocuments

@@ -23,7 +23,6 @@ from typing import NamedTuple
 
 from phantomdb.client.servers import FolderServer
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.protocol import link
 from phantomdb.protocol.answers import VERSION, Done, Failure, Welcome
 from phantomdb.protocol.drivers import Driver
@@ -31,6 +30,7 @@ from phantomdb.protocol.errors import ConnectionLost, NotLeader, error_of
 from phantomdb.protocol.servers import Server, Target, host_of
 from phantomdb.protocol.sockets import Address, shown
 from phantomdb.protocol.transport import Patience, Transport, within
+from phantomdb.query.errors import FeatureNotSupported
 
 QUIET_S = 0.5  # before a PING, and then before other servers are asked
 OWN_PING_S = 10.0  # for so long a PONG on another connection to the same server will do

@@ -9,9 +9,9 @@ from phantomdb.client import statements
 from phantomdb.client.connection import Connection
 from phantomdb.client.sources import Source
 from phantomdb.client.upkeep import EmbeddedOnly
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.protocol.answers import VALUE_TAG, Rows
 from phantomdb.protocol.errors import NotSendable
+from phantomdb.query.errors import FeatureNotSupported
 
 _OWN = {
     "sql": "sql()",

@@ -11,7 +11,7 @@ from phantomdb.client.connection import Connection
 from phantomdb.protocol.answers import Message, Rows
 
 if TYPE_CHECKING:
-    from phantomdb.core.values.parameters import Parameters
+    from phantomdb.query.values.parameters import Parameters
 
 
 def may_upload(text: str, parameters: Parameters) -> bool:
@@ -45,7 +45,7 @@ async def query(connection: Connection, text: str, parameters: Parameters) -> Ro
 def _arrow_stream(data: object) -> io.BytesIO:
     import pyarrow as pa
 
-    from phantomdb.core.files.queried import arrow_table
+    from phantomdb.query.files.queried import arrow_table
 
     table, file = arrow_table(data), io.BytesIO()
     with pa.ipc.new_stream(file, table.schema) as writer:

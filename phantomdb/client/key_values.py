@@ -13,14 +13,14 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, Only, Operation, Source, method
 from phantomdb.client.states import NONE, SessionState
 from phantomdb.client.upkeep import value_of
-from phantomdb.core import database
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import SnapshotClosed, TransactionClosed
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.core.storage.transactions import TransactionKeyValue
-from phantomdb.core.support.signatures import like
+from phantomdb.embedded import database
 from phantomdb.protocol.answers import Done
 from phantomdb.protocol.drivers import BLOCKING, Arguments, Keywords
+from phantomdb.query.support.signatures import like
 
 Pair = tuple[bytes, bytes]
 

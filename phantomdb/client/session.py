@@ -12,9 +12,9 @@ from phantomdb.client.statements import Parameters
 from phantomdb.client.states import BLOCK, NONE
 from phantomdb.client.texts import Effect, effects_of
 from phantomdb.client.upkeep import value_of
-from phantomdb.core.errors.statements import TransactionAborted
-from phantomdb.core.query.result import Result
 from phantomdb.core.storage.transactions import Isolation
+from phantomdb.query.errors import TransactionAborted
+from phantomdb.query.result import Result
 
 
 class RemoteSession(QueryMethods):

@@ -15,8 +15,8 @@ from collections.abc import Callable
 from typing import Any, ParamSpec, Protocol, TypeVar, cast, overload
 
 from phantomdb.client.connection import Connection
-from phantomdb.core.support.signatures import Unbound, like, take_defaults
 from phantomdb.protocol.drivers import Arguments, Keywords, Steps
+from phantomdb.query.support.signatures import Unbound, like, take_defaults
 
 P = ParamSpec("P")
 T = TypeVar("T")

@@ -14,14 +14,14 @@ from phantomdb.client.pages import Items, Paged, Rest
 from phantomdb.client.rows import RemoteRows, rows_of
 from phantomdb.client.states import BEGUN, NONE
 from phantomdb.client.texts import Effect, effects_of
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.frontends.responses import GraphqlResponse, watched
-from phantomdb.core.query.result import Result, Row
-from phantomdb.core.values import Type
 from phantomdb.protocol.answers import Done, Rows, State
 from phantomdb.protocol.errors import NotSendable
 from phantomdb.protocol.types import type_of_wire
 from phantomdb.protocol.values import packed, unpacked
+from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.plugins.responses import GraphqlResponse, watched
+from phantomdb.query.result import Result, Row
+from phantomdb.query.values import Type
 
 Parameters = Sequence[object] | Mapping[str, object]
 _ROUTED = (list, tuple, dict)  # parameters that are sent as they are

@@ -16,20 +16,20 @@ from phantomdb.client.statements import response_of
 from phantomdb.client.states import NONE
 from phantomdb.client.transactions import settings_now
 from phantomdb.client.upkeep import value_of
-from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
 from phantomdb.core.errors import FeedLost
-from phantomdb.core.frontends.responses import GraphqlResponse
-from phantomdb.core.notifications.messages import Notification
-from phantomdb.core.query.live.queries import LiveUpdate, RowStep, converted_update
 from phantomdb.core.storage.feed import Batch, Change
 from phantomdb.core.support.resource import Resource
-from phantomdb.core.tables.changes import RowBatch, RowChange, converted
-from phantomdb.core.values import Type
-from phantomdb.core.values.outputs import python_rows_of_documents
 from phantomdb.protocol.answers import Item, Subscribed
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.protocol.types import type_of_wire
+from phantomdb.query.consumers.batches import ConsumerBatch, RunsSql
+from phantomdb.query.live.queries import LiveUpdate, RowStep, converted_update
+from phantomdb.query.notifications.messages import Notification
+from phantomdb.query.plugins.responses import GraphqlResponse
+from phantomdb.query.tables.changes import RowBatch, RowChange, converted
+from phantomdb.query.values import Type
+from phantomdb.query.values.outputs import python_rows_of_documents
 
 T = TypeVar("T")
 R = TypeVar("R")

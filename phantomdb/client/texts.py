@@ -1,13 +1,13 @@
 """What a client has to know of SQL text when its server is lost: what it does to a transaction.
 
-Whether a statement writes is not among that: only its plan tells (core/access/effects.py).
+Whether a statement writes is not among that: only its plan tells (query/access/effects.py).
 """
 
 from __future__ import annotations
 
 from enum import Enum
 
-from phantomdb.core._ext.text import sql_text
+from phantomdb.query._ext.text import sql_text
 
 
 class Effect(Enum):

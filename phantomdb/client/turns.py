@@ -15,7 +15,7 @@ from math import inf
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
 from phantomdb.core.storage.transactions import HOLD_MAX_S, name_of
-from phantomdb.core.support.bounded import Bounded
+from phantomdb.query.support.bounded import Bounded
 
 TURNS = 1000  # calls that take turns after a conflict; then it runs without again
 FUNCTIONS_MAX = 10_000

@@ -8,7 +8,7 @@ A connection is a session. Unless `autocommit`, its first statement begins a tra
 ends; BEGIN and COMMIT statements do the same. Connections to one path share one open database in the process: the last
 one closes it.
 
-Rows are tuples of the Python types in core/values; a type in `description` is one of its Types, which compares equal
+Rows are tuples of the Python types in query/values; a type in `description` is one of its Types, which compares equal
 to STRING, BINARY, NUMBER, DATETIME or ROWID.
 """
 
@@ -19,9 +19,7 @@ import os
 import time
 from typing import Any
 
-from phantomdb.core.database import Database
 from phantomdb.core.options import Options
-from phantomdb.core.values import Kind, Type
 from phantomdb.dbapi.connection import Connection, Cursor
 from phantomdb.dbapi.errors import (
     TRANSLATED,
@@ -37,6 +35,8 @@ from phantomdb.dbapi.errors import (
     Warning,  # noqa: A004
     translated,
 )
+from phantomdb.embedded.database import Database
+from phantomdb.query.values import Kind, Type
 
 __all__ = [
     "BINARY",

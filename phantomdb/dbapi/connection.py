@@ -9,10 +9,7 @@ from functools import partial
 from types import TracebackType
 from typing import IO, TYPE_CHECKING, Any, NoReturn, TypeVar
 
-from phantomdb.core._ext.rows.result_cursor import ResultCursor
-from phantomdb.core.database import Database
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.support.hints import CONNECTION, lead
 from phantomdb.core.support.resource import Resource
 from phantomdb.dbapi.errors import (
     TRANSLATED,
@@ -28,17 +25,20 @@ from phantomdb.dbapi.errors import (
     Warning,  # noqa: A004
     translated,
 )
+from phantomdb.embedded.database import Database
+from phantomdb.query._ext.rows.result_cursor import ResultCursor
+from phantomdb.query.support.hints import CONNECTION, lead
 
 if TYPE_CHECKING:
     import pandas
     import polars
     import pyarrow as pa
 
-    from phantomdb.core.query.result import Result, Row
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import Isolation
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.dbapi.repetition import History
+    from phantomdb.query.result import Result, Row
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 T = TypeVar("T")
 Parameters = Sequence[Any] | Mapping[str, Any]
@@ -60,7 +60,7 @@ class Connection(Resource):
     def __init__(
         self, database: Database, autocommit: bool, isolation: Isolation, name: str, *, owns_database: bool = True
     ) -> None:
-        from phantomdb.core.frontends import frontend
+        from phantomdb.query.plugins import frontend
 
         self._owns_database = owns_database
         try:

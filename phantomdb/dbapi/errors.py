@@ -17,7 +17,7 @@ Our error stays as `__cause__`; `sqlstate` is PostgreSQL's code of five characte
 from __future__ import annotations
 
 from phantomdb.core import errors as core
-from phantomdb.core.errors.sqlstates import sqlstate_of
+from phantomdb.query.sqlstates import sqlstate_of
 
 
 class Warning(Exception):  # noqa: A001  (its name in PEP 249)

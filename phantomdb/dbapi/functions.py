@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.python_functions.annotations import Parameter, Parameters, hint_of
-from phantomdb.core.python_functions.registered import PythonFunction, described_aggregate, described_function
-from phantomdb.core.python_functions.registration import set_functions
+from phantomdb.query.python_functions.annotations import Parameter, Parameters, hint_of
+from phantomdb.query.python_functions.registered import PythonFunction, described_aggregate, described_function
+from phantomdb.query.python_functions.registration import set_functions
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.query.engine import QueryEngine
 
 ANY_COUNT = -1
 MAX_COUNT = 100  # as in PostgreSQL

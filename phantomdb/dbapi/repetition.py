@@ -14,12 +14,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.client.texts import Effect, effects_of
-from phantomdb.core._ext.rows.result_cursor import KeptCalls
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
+from phantomdb.query._ext.rows.result_cursor import KeptCalls
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
 
 T = TypeVar("T")
 TIMEOUT_S = 10.0

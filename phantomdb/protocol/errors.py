@@ -9,7 +9,7 @@ from functools import cache
 from typing import Any
 
 from phantomdb.core import errors
-from phantomdb.core._ext.values.giving_up import GiveUp
+from phantomdb.core._ext.support.giving_up import GiveUp
 from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
 
 __all__ = [
@@ -203,8 +203,6 @@ def _of_pymongo(name: str, text: str, details: Any) -> Exception:
 @cache
 def _classes() -> dict[str, type[PhantomError]]:
     """All of our errors, by code."""
-    import phantomdb.core.errors.statements
-    import phantomdb.frontends.document.errors  # noqa: F401 - defines some
 
     by_code: dict[str, type[PhantomError]] = {}
     waiting = [PhantomError]

@@ -14,7 +14,7 @@ from google.protobuf import any_pb2, descriptor_pb2, descriptor_pool, message_fa
 from google.protobuf.message import DecodeError
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.query.errors import FeatureNotSupported
 
 Message = Any  # protobuf makes the classes at run time
 DATABASE, PARTITIONS, LEASE_S, ROWS = (f"phantomdb-{name}" for name in ("database", "partitions", "lease-s", "rows"))

@@ -16,10 +16,10 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.roles import AnyRole, claims_text, role_named
 from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.sockets import Address, shown
+from phantomdb.query.roles import AnyRole, claims_text, role_named
 
 PORT = 8643
 Reading = Literal["leader", "nearest"]

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from phantomdb.core.types import UserRange
-from phantomdb.core.values import Kind, Type
+from phantomdb.query.types import UserRange
+from phantomdb.query.values import Kind, Type
 
 _DEFAULTS: list[object] = [0, 0, None, None, None, False, None, ""]
 

@@ -25,14 +25,14 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
-from phantomdb.core._ext.values.timestamps import is_infinite
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.errors.statements import DatetimeOutOfRange
-from phantomdb.core.values import JSON_NULL, Interval, JsonNull
-from phantomdb.core.values.infinite import infinite
-from phantomdb.core.values.parameters import foreign, own_value
 from phantomdb.protocol._ext.messagepack import Codec, Extension
 from phantomdb.protocol.errors import NotSendable
+from phantomdb.query._ext.values.timestamps import is_infinite
+from phantomdb.query.errors import DatetimeOutOfRange
+from phantomdb.query.values import JSON_NULL, Interval, JsonNull
+from phantomdb.query.values.infinite import infinite
+from phantomdb.query.values.parameters import foreign, own_value
 
 if TYPE_CHECKING:
     from bson import ObjectId

@@ -14,12 +14,12 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from phantomdb.core.errors import CommitUnknown, GroupUnavailable, InvalidArgument, NotLeader, RetryableConflict
-from phantomdb.core.query.engine import Application
+from phantomdb.query.engine import Application
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp
 
-    from phantomdb.core.database import Database
+    from phantomdb.embedded.database import Database
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.users.identity import LoginHook
 

@@ -27,8 +27,8 @@ import msgspec
 from starlette.datastructures import Headers
 
 from phantomdb.core.errors import InvalidArgument, PhantomError
-from phantomdb.core.roles import Role, role_named
 from phantomdb.protocol.errors import Unauthorized
+from phantomdb.query.roles import Role, role_named
 from phantomdb.server.admission.authentication import LOCAL, NO_KEYS, NO_KEYS_LEFT, Caller
 from phantomdb.server.admission.local import can_identify_users, is_own_user, refusal_of_stranger
 from phantomdb.server.failures import Forbidden
@@ -38,7 +38,7 @@ from phantomdb.server.users.user import anonymous, is_users_role
 if TYPE_CHECKING:
     from starlette.types import Scope
 
-    from phantomdb.core.catalog.storage import CatalogCache
+    from phantomdb.query.catalog.storage import CatalogCache
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.options import ServerOptions
     from phantomdb.server.requests.workers import Workers

@@ -18,7 +18,7 @@ class Delivery(Enum):
 
     def must_run_again(self, *, is_idempotent: bool) -> bool:
         """Whether the request still needs an answer, from here or elsewhere. Raises CommitUnknown if it must not be
-        repeated. It `is_idempotent` if it cannot write (core/access/effects.py), if it has a receipt, or if it is
+        repeated. It `is_idempotent` if it cannot write (query/access/effects.py), if it has a receipt, or if it is
         certain not to have committed."""
         if self is Delivery.UNKNOWN and not is_idempotent:
             raise CommitUnknown(LOST)

@@ -25,7 +25,8 @@ from phantomdb.core.errors import (
     RetryableConflict,
     WritesStopped,
 )
-from phantomdb.core.errors.statements import (
+from phantomdb.protocol.errors import AnswerLost, Overloaded, Unauthorized
+from phantomdb.query.errors import (
     InsufficientPrivilege,
     LockNotAvailable,
     OutOfQueryMemory,
@@ -33,7 +34,6 @@ from phantomdb.core.errors.statements import (
     StatementCancelled,
     StatementTimeout,
 )
-from phantomdb.protocol.errors import AnswerLost, Overloaded, Unauthorized
 
 CLIENT_LEFT = 499  # nginx's status for this
 RETRY_AFTER_S = 1

@@ -28,11 +28,11 @@ from pathlib import Path
 import msgspec
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument, StorageError
-from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.file_names import API_KEYS
 from phantomdb.core.storage.permissions import private_file
 from phantomdb.core.support import system
 from phantomdb.protocol._ext.file_state import FileState
+from phantomdb.query.roles import AnyRole
 from phantomdb.server.scram import verifier_of
 
 FILE_NAME = API_KEYS

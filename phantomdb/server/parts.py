@@ -26,7 +26,7 @@ from starlette.routing import BaseRoute
 from starlette.types import ASGIApp
 
 from phantomdb.core.errors import InvalidArgument, PhantomError
-from phantomdb.core.frontends import frontend, installed
+from phantomdb.query.plugins import frontend, installed
 from phantomdb.server import console, failures
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.app_routes import AppRoutes
@@ -61,7 +61,7 @@ from phantomdb.server.service import Service
 from phantomdb.server.users.report import warn_of_exposure
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
+    from phantomdb.embedded.database import Database
     from phantomdb.server.cluster.view import Host
 
 log = logging.getLogger("phantomdb.server")

@@ -10,11 +10,11 @@ import msgspec
 from starlette.requests import HTTPConnection
 
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError
-from phantomdb.core.python_functions.context import Context, Parameters, Row, call_with_context, run_until_committed
-from phantomdb.core.python_functions.results import require_finished
-from phantomdb.core.query.result import Result
-from phantomdb.core.query.sessions.session import Session
-from phantomdb.core.roles import Role
+from phantomdb.query.python_functions.context import Context, Parameters, Row, call_with_context, run_until_committed
+from phantomdb.query.python_functions.results import require_finished
+from phantomdb.query.result import Result
+from phantomdb.query.roles import Role
+from phantomdb.query.sessions.session import Session
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.cluster.relay import PAUSE_S, SEARCH_S
 from phantomdb.server.cluster.succession import term_of

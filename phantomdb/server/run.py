@@ -14,10 +14,10 @@ from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
 
-from phantomdb.core.database import Database
 from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, PhantomError, StorageError
 from phantomdb.core.options import Options
 from phantomdb.core.storage.store import LocalStore
+from phantomdb.embedded.database import Database
 from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.server import keys, logs
 from phantomdb.server.admission.admission import Admission
@@ -224,9 +224,9 @@ def require_own_place(store: LocalStore, options: ServerOptions) -> None:
     mends. In a cluster only the leader can tell, and a bucket may be slow to answer: there /ready says so."""
     if options.backup_to is None or store.replica is not None:
         return
-    from phantomdb.core.backups.archive import Archive
-    from phantomdb.core.backups.continuation import admit
-    from phantomdb.core.backups.places import Folder, place_at
+    from phantomdb.backups.archive import Archive
+    from phantomdb.backups.continuation import admit
+    from phantomdb.backups.places import Folder, place_at
 
     if isinstance(place := place_at(options.backup_to), Folder):
         try:
@@ -241,7 +241,7 @@ def require_usable(options: ServerOptions) -> None:
     """Raises InvalidArgument if the files that options name cannot be used, before the server says that it serves."""
     tokens_of(options)
     if options.backup_to is not None:
-        from phantomdb.core.backups.places import Folder, place_at
+        from phantomdb.backups.places import Folder, place_at
 
         if isinstance(place := place_at(options.backup_to), Folder):  # a bucket may be away for a while: see /ready
             try:

@@ -14,9 +14,9 @@ import hmac
 import re
 import secrets
 
-from phantomdb.core.access.passwords import Verifier
-from phantomdb.core.catalog.objects import RoleDefinition
 from phantomdb.protocol.errors import Unauthorized
+from phantomdb.query.access.passwords import Verifier
+from phantomdb.query.catalog.objects import RoleDefinition
 
 SALT, ITERATIONS = b"phantomdb.scram.", 4096
 _DIGEST_BYTES = 32

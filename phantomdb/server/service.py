@@ -22,14 +22,14 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from starlette.requests import HTTPConnection, Request
 
-from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import DatabaseClosed, PhantomError
-from phantomdb.core.errors.statements import StatementTimeout
-from phantomdb.core.python_functions.context import Context, call_with_context
-from phantomdb.core.roles import OWNER, Role
-from phantomdb.core.support.budgets import Budget
-from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.errors import Unauthorized
+from phantomdb.query.activity.backends import Backends
+from phantomdb.query.errors import StatementTimeout
+from phantomdb.query.python_functions.context import Context, call_with_context
+from phantomdb.query.roles import OWNER, Role
+from phantomdb.query.support.budgets import Budget
+from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.admission.budgets import run_budgeted
 from phantomdb.server.admission.quotas import Capacity, Quota
@@ -52,11 +52,11 @@ from phantomdb.server.users.tickets import TICKET, Ticket, open_ticket
 if TYPE_CHECKING:
     from prometheus_client.core import Metric
 
-    from phantomdb.core.activity.history import Statement
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
+    from phantomdb.embedded.database import Database
     from phantomdb.frontends.graphql.frontend import GraphqlSession
+    from phantomdb.query.activity.history import Statement
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.cluster.view import Host

@@ -13,9 +13,16 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
+    from phantomdb.embedded.database import Database
 
-_PACKAGES = ("phantomdb.core", "phantomdb.frontends", "phantomdb.server.node", "pgparse")
+_PACKAGES = (
+    "phantomdb.core",
+    "phantomdb.query",
+    "phantomdb.embedded",
+    "phantomdb.frontends",
+    "phantomdb.server.node",
+    "pgparse",
+)
 # Of these, the parts that they load themselves will do. Arrow and DuckDB load pandas, if it is installed, with the
 # first value that they get from Python.
 _MODULES = ("duckdb", "pandas", "regex", "Stemmer")
@@ -29,9 +36,9 @@ def warm_up() -> None:
     for name in _MODULES:
         with suppress(ImportError):
             import_module(name)
-    from phantomdb.core.catalog import codec, system
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import DEFAULT_DATABASE
+    from phantomdb.query.catalog import codec, system
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.catalog.objects import DEFAULT_DATABASE
 
     codec.prepare_classes()
     for table in system.all_tables().values():

@@ -8,9 +8,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.frontends import frontend
-from phantomdb.core.frontends.interfaces import HostedFrontend, WireFrontend
+from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.plugins import frontend
+from phantomdb.query.plugins.interfaces import HostedFrontend, WireFrontend
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service

@@ -27,7 +27,7 @@ from pyspark.sql.pandas.types import from_arrow_schema, to_arrow_schema
 from pyspark.sql.types import StructType
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.errors.statements import DuplicateTable
+from phantomdb.query.errors import DuplicateTable
 from phantomdb.spark.client import Client
 from phantomdb.spark.filters import condition_of, is_faithful_on_sail, quoted
 

@@ -27,8 +27,8 @@ from phantomdb.sqlalchemy.base import BaseDialect, PhantomExecutionContext
 if TYPE_CHECKING:
     from sqlalchemy.engine import URL
 
-    from phantomdb.core.query.result import Row
     from phantomdb.dbapi.connection import Parameters
+    from phantomdb.query.result import Row
 
 __all__ = ["AsyncPhantomDialect"]
 

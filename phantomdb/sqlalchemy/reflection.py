@@ -15,8 +15,8 @@ from sqlalchemy.dialects import postgresql as pg
 from sqlalchemy.dialects.postgresql.base import PGDialect
 from sqlalchemy.engine.reflection import ObjectKind, ObjectScope, cache
 
-from phantomdb.core import context
-from phantomdb.core.catalog.objects import (
+from phantomdb.query import context
+from phantomdb.query.catalog.objects import (
     TEMPORARY_SCHEMA,
     Column,
     ForeignKey,
@@ -27,17 +27,17 @@ from phantomdb.core.catalog.objects import (
     Table,
     View,
 )
-from phantomdb.core.catalog.system import definitions, written
-from phantomdb.core.catalog.system.objects import directory
-from phantomdb.core.functions.text.quoting import quote_ident
-from phantomdb.core.values import Kind, Type
+from phantomdb.query.catalog.system import definitions, written
+from phantomdb.query.catalog.system.objects import directory
+from phantomdb.query.functions.text.quoting import quote_ident
+from phantomdb.query.values import Kind, Type
 
 if TYPE_CHECKING:
     from sqlalchemy.engine import Connection
 
-    from phantomdb.core.catalog.catalog import Catalog, Relation
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.catalog.catalog import Catalog, Relation
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 T = TypeVar("T")
 Description = dict[str, object]  # of a column, an index or a constraint, with the keys that an Inspector documents

@@ -286,7 +286,7 @@ def test_a_server_asks_the_hook_only_where_users_are_admitted_and_no_key_is_give
 
     with phantomdb.open(tmp_path, app=own) as db:
         db.sql(SCHEMA)
-        key = {"authorization": f"Bearer {keys.add(tmp_path, 'boss', phantomdb.core.roles.Role.ADMIN)}"}
+        key = {"authorization": f"Bearer {keys.add(tmp_path, 'boss', phantomdb.query.roles.Role.ADMIN)}"}
         with web_server(application(db, ServerOptions(anonymous_role="visitor", user_route=ROUTES))) as client:
             assert ask(client, "{ me }", key, "/graphql") == {"me": "admin None"}
             assert client.get("/health").status_code == 200

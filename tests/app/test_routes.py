@@ -18,8 +18,8 @@ from websockets.exceptions import ConnectionClosed, InvalidStatus
 from websockets.sync.client import ClientConnection, connect
 
 import phantomdb
-from phantomdb.core.roles import Role
 from phantomdb.errors import InvalidArgument
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from tests.app import routed
 from tests.support.cluster.servers import Server, are_equal, eventually, spread, status

@@ -12,9 +12,9 @@ from graphql import GraphQLError
 
 import phantomdb
 from phantomdb import App, Context, Database, Row
-from phantomdb.core.query import query_executor
-from phantomdb.core.query.live import hub, reads
 from phantomdb.errors import GraphqlFailed, ReadOnlyTransaction
+from phantomdb.query import query_executor
+from phantomdb.query.live import hub, reads
 from tests.support.waiting import PATIENCE_S
 
 SCHEMA = """

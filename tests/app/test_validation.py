@@ -18,8 +18,8 @@ from pydantic import AfterValidator, BaseModel, Field, PositiveInt, SecretStr, S
 
 import phantomdb
 from phantomdb import App, Context, Row
-from phantomdb.core.values import Interval
 from phantomdb.errors import DatatypeMismatch, InvalidArgument, InvalidDefinition, InvalidParameterValue
+from phantomdb.query.values import Interval
 from tests.support.graphql import codes_of, data_of
 
 pytestmark = pytest.mark.variants("lowest", "newest")

@@ -15,8 +15,8 @@ from starlette.requests import HTTPConnection
 
 import phantomdb
 from phantomdb import App, Context, Identity, errors
-from phantomdb.core.activity.backends import Backends
-from phantomdb.core.roles import Role
+from phantomdb.query.activity.backends import Backends
+from phantomdb.query.roles import Role
 from phantomdb.server import application, keys
 from tests.support.cluster.servers import Server, eventually, spread, status
 from tests.support.server.served import web_server

@@ -22,10 +22,10 @@ from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.core._ext.sharding.batches import encode, encode_range
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.open_commits import log_commit
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument
 from phantomdb.core.storage.attachments import end_attachments
 from phantomdb.core.support.system import IS_PORTABLE
+from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from tests.support.attached import Owned, owned
 from tests.support.waiting import lock_waiters, until
 

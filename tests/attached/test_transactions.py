@@ -12,10 +12,10 @@ import pytest
 
 from phantomdb.attached.database import AttachedDatabase
 from phantomdb.core._ext.storage.transactions.transaction import finish_commits
-from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.support import stopping
+from phantomdb.query.catalog.objects import Sequence
+from phantomdb.query.sessions.session import Session
 from tests.support.attached import Owned
 from tests.support.waiting import lock_waiters, until
 

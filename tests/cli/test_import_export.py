@@ -22,9 +22,9 @@ import pytest
 import phantomdb
 from phantomdb import cli
 from phantomdb.cli.targets import opened
-from phantomdb.core.files.detection.discovery import discover
-from phantomdb.core.files.values import Batch
-from phantomdb.core.values import Interval
+from phantomdb.query.files.detection.discovery import discover
+from phantomdb.query.files.values import Batch
+from phantomdb.query.values import Interval
 from tests.support.paths import environment
 from tests.support.server.served import shared_database
 

@@ -23,7 +23,7 @@ from websockets.sync.client import connect
 import phantomdb.server.run
 from phantomdb import cli
 from phantomdb.core.options import Options
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import ServerOptions, keys
 from phantomdb.server.listening import listen, reserve
 from tests.support.certificates import certificate_in
@@ -376,7 +376,7 @@ def test_shutdown_ends_in_time_despite_stuck_clients(tmp_path: Path, held: str) 
     "before",
     [
         "import threading, time; threading.Thread(target=time.sleep, args=(600,)).start()",
-        "import time; from phantomdb.core.database import Database; Database.close = lambda _: time.sleep(600)",
+        "import time; from phantomdb.embedded.database import Database; Database.close = lambda _: time.sleep(600)",
     ],
     ids=["a thread", "the database"],
 )

@@ -31,9 +31,9 @@ from phantomdb.cli.shell_state import Leave
 from phantomdb.cli.statements import StatementScanner
 from phantomdb.cli.terminal import SqlCompleter, Terminal
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import SyntaxFailure
-from phantomdb.core.query.result.converted import as_stored
-from phantomdb.core.values import INT, TEXT
+from phantomdb.query.errors import SyntaxFailure
+from phantomdb.query.result.converted import as_stored
+from phantomdb.query.values import INT, TEXT
 from tests.support.paths import environment
 from tests.support.waiting import until
 

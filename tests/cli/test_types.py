@@ -15,7 +15,7 @@ from pydantic import ConfigDict, TypeAdapter
 import phantomdb
 from phantomdb.app.row_classes import module_text
 from phantomdb.cli import main
-from phantomdb.core.types import registry
+from phantomdb.query.types import registry
 from tests.support.graphql import data_of
 from tests.support.type_samples import SAMPLES, SETUP, STORED_AS_OID
 

@@ -14,10 +14,10 @@ from tests.support.suites import suite_folder
 FILES = {
     "conformance/test_mongomock_suite.py": "find_returns_cursors or aggregate_filter_wrong_options",
     "frontends/document/test_collections.py": "",
-    "core/files/test_dialects.py": "",
+    "query/files/test_dialects.py": "",
     "frontends/graphql/test_collections.py": "",
-    "core/tables/test_interval_keys.py": "",
-    "core/test_one_moment.py": "",
+    "query/tables/test_interval_keys.py": "",
+    "embedded/test_one_moment.py": "",
     "frontends/sql/test_parameters.py": "",
 }
 

@@ -27,13 +27,6 @@ import phantomdb.aio
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import Unauthorized
 from phantomdb.core.errors import RetryableConflict, SnapshotClosed
-from phantomdb.core.errors.statements import (
-    DatetimeOutOfRange,
-    FeatureNotSupported,
-    UndefinedColumn,
-    UndefinedTable,
-    UniqueViolation,
-)
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.protocol import frames
 from phantomdb.protocol.drivers import BLOCKING
@@ -41,6 +34,13 @@ from phantomdb.protocol.link import Link
 from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.protocol.transport import Transport, within
 from phantomdb.protocol.values import packed
+from phantomdb.query.errors import (
+    DatetimeOutOfRange,
+    FeatureNotSupported,
+    UndefinedColumn,
+    UndefinedTable,
+    UniqueViolation,
+)
 from phantomdb.server.node.fast_calls import FastCalls
 from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.node.session_calls import SessionCalls
@@ -450,7 +450,7 @@ def test_a_queued_statement_can_be_cancelled_before_it_starts(tmp_path: Path) ->
 
 @pytest.mark.slow
 def test_adding_and_removing_api_keys_affects_open_connections(tmp_path: Path) -> None:
-    from phantomdb.core.roles import Role
+    from phantomdb.query.roles import Role
     from phantomdb.server import keys
 
     with (

@@ -10,9 +10,9 @@ import pytest
 import phantomdb
 from phantomdb import dbapi
 from phantomdb.core import errors
-from phantomdb.core.errors import statements as query_errors
 from phantomdb.protocol.errors import described, error_of
 from phantomdb.protocol.values import packed, unpacked
+from phantomdb.query import errors as query_errors
 from tests.support.server.relays import Served
 
 KINDS = [

@@ -19,18 +19,18 @@ from phantomdb.client.key_values import RemoteKeyValue, RemoteSnapshot
 from phantomdb.client.sources import Api, Source, method
 from phantomdb.client.streams import RemoteChangeStream, RemoteSubscription
 from phantomdb.core._ext.storage.keyspace import Snapshot
-from phantomdb.core.database import Database, KeyValue
-from phantomdb.core.query.live.hub import ChangeStream as RowStream
-from phantomdb.core.query.live.queries import LiveQuery
-from phantomdb.core.query.sessions.methods import ProgramSession
 from phantomdb.core.storage.transactions import TransactionKeyValue
-from phantomdb.core.support.hints import Elsewhere
-from phantomdb.core.transactions import Transaction
+from phantomdb.embedded.database import Database, KeyValue
+from phantomdb.embedded.transactions import Transaction
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import Cursor
 from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.watching import ChangeStream
 from phantomdb.protocol.drivers import BLOCKING
+from phantomdb.query.live.hub import ChangeStream as RowStream
+from phantomdb.query.live.queries import LiveQuery
+from phantomdb.query.sessions.methods import ProgramSession
+from phantomdb.query.support.hints import Elsewhere
 
 pytestmark = pytest.mark.variants("no-shortcuts")
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import StatementTimeout
+from phantomdb.query.errors import StatementTimeout
 from tests.support.server.relays import Served
 from tests.support.waiting import until
 

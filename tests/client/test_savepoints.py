@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import UndefinedTable
+from phantomdb.query.errors import UndefinedTable
 from tests.support.server.relays import Served
 
 

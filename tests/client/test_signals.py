@@ -19,10 +19,10 @@ import phantomdb
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import ConnectionLost
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.protocol import curve
 from phantomdb.protocol.servers import Server, Servers, Target
+from phantomdb.query.errors import DatetimeOutOfRange
 from phantomdb.server.node.loop import NodeServer
 
 # Python drops what a handler raises inside the callback of a weak reference or of the garbage collector, and says so;

@@ -8,8 +8,8 @@ import pytest
 
 import phantomdb
 from phantomdb import errors
-from phantomdb.core.database import KeyValue
 from phantomdb.core.support.blocks import KEYS_IN_SESSION
+from phantomdb.embedded.database import KeyValue
 from tests.support.ways import WAYS, deployed
 
 pytestmark = pytest.mark.slow

@@ -23,10 +23,10 @@ import phantomdb
 from phantomdb.client.errors import Unauthorized
 from phantomdb.client.folder import is_served
 from phantomdb.core.errors import DatabaseClosed, DatabaseLocked, InvalidArgument
-from phantomdb.core.roles import Role
 from phantomdb.protocol.answers import Failure
 from phantomdb.protocol.errors import error_of
 from phantomdb.protocol.link import Link
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.listening import listen
 from phantomdb.server.node.loop import NodeServer

@@ -28,8 +28,8 @@ from hypothesis import strategies as st
 from pymongo import UpdateOne
 
 import phantomdb
-from phantomdb.core.values import JSON_NULL, Interval
 from phantomdb.protocol.values import unpacked
+from phantomdb.query.values import JSON_NULL, Interval
 
 pytestmark = [pytest.mark.slow, pytest.mark.variants("no-shortcuts")]
 

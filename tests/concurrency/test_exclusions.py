@@ -8,8 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import ExclusionViolation
-from phantomdb.core.tables import work
+from phantomdb.query.errors import ExclusionViolation
+from phantomdb.query.tables import work
 from tests.support.exclusion_schedules import DOUBLE_BOOKINGS, SCHEDULES, TABLE, book, hours
 from tests.support.lock_schedules import SETUP, Client, Clients
 

@@ -9,10 +9,10 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.storage.locks.holder import LockHolder
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import UniqueViolation
 from tests.support.waiting import lock_waiters, until
 
 pytestmark = pytest.mark.variants("compacting")

@@ -1,6 +1,6 @@
 """Keys hold while many write: ON CONFLICT, cascades, deferred constraints, at all isolation levels, through SQL.
 
-What threads do is random; what must be so at the end is not. tests/core/tables/test_constraints.py has single steps.
+What threads do is random; what must be so at the end is not. tests/query/tables/test_constraints.py has single steps.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import IntegrityViolation
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.transactions import Isolation
-from phantomdb.core.tables.agreement import check_tables
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import IntegrityViolation
+from phantomdb.query.tables.agreement import check_tables
 
 pytestmark = pytest.mark.slow
 

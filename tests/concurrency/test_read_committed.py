@@ -12,11 +12,11 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors import statements as e
-from phantomdb.core.files.loading import load as loading
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.dbapi.errors import sqlstate_of
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query import errors as e
+from phantomdb.query.files.loading import load as loading
 from tests.support.blocks import outside
 from tests.support.waiting import granting_table, lock_waiters, until
 

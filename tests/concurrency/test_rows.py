@@ -17,9 +17,9 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import CheckViolation, ForeignKeyViolation, UndefinedTable, UniqueViolation
-from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import CheckViolation, ForeignKeyViolation, UndefinedTable, UniqueViolation
+from phantomdb.query.tables.rows import RowTransaction
 from tests.support.workers import SMALL, TIMEOUT_S, and_then, run_together, until
 
 ACCOUNTS, BALANCE, PARENTS = 30, 100, 8

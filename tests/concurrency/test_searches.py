@@ -9,8 +9,8 @@ from random import Random
 import pytest
 
 import phantomdb
-from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 from tests.support.searches import assert_searches, change, create
 
 

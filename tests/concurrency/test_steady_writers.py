@@ -10,13 +10,13 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.query.execution import Executor
-from phantomdb.core.query.fragments import changes
-from phantomdb.core.query.result import Result
-from phantomdb.core.query.rows import executor
-from phantomdb.core.query.sessions import runner
 from phantomdb.core.storage import transactions
 from phantomdb.core.storage.locks import holder
+from phantomdb.query.execution import Executor
+from phantomdb.query.executors.rows import executor
+from phantomdb.query.fragments import changes
+from phantomdb.query.result import Result
+from phantomdb.query.sessions import runner
 from tests.support.query.fragments import Twins, twins_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.own_store("LocalGroups needs the files of the root")]

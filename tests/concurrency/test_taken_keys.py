@@ -9,7 +9,7 @@ from pymongo.errors import BulkWriteError, DuplicateKeyError
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import ExclusionViolation, UniqueViolation
+from phantomdb.query.errors import ExclusionViolation, UniqueViolation
 from tests.support.blocks import outside
 from tests.support.shard_everything import shard_everything
 from tests.support.waiting import lock_waiters, until

@@ -18,12 +18,12 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.catalog.objects import Sequence, StoredExpression, Table, View
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.tables import work
-from phantomdb.core.tables.agreement import check_tables
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.catalog.objects import Sequence, StoredExpression, Table, View
+from phantomdb.query.errors import QueryError
+from phantomdb.query.tables import work
+from phantomdb.query.tables.agreement import check_tables
 from tests.support.storage.sweep import ROOT, SMALL
 
 pytestmark = pytest.mark.slow

@@ -17,11 +17,11 @@ ROWS = 60_000
 # The server kills itself when a function is entered or left for the n-th time since the rows have arrived.
 TRAP = """
 import os, pkgutil, signal
-from phantomdb.core.files.loading import load
+from phantomdb.query.files.loading import load
 from phantomdb.core.options import Options
 load.SORT_BYTES = Options.transaction_bytes = 1 << 19  # so that both ways spill
 path, _, name = {function!r}.rpartition(".")
-owner, steps, may_ingest = pkgutil.resolve_name("phantomdb.core." + path), iter(range({step} - 1)), load._may_ingest
+owner, steps, may_ingest = pkgutil.resolve_name("phantomdb." + path), iter(range({step} - 1)), load._may_ingest
 original = getattr(owner, name)
 def step():
     if next(steps, None) is None:
@@ -50,13 +50,13 @@ def copy(folder):
 @pytest.mark.parametrize(
     ("setup", "obstacle", "function", "step", "count"),
     [
-        pytest.param(NEW, "", "files.loading.load._Ingest.pairs", 1, 0, id="sorted"),
-        pytest.param(NEW, "", "files.loading.load._Ingest.check", 2, 0, id="tables written"),
-        pytest.param(NEW, "", "files.loading.load._Ingest.run", 2, ROWS, id="tables installed"),
-        pytest.param(NEW, LOCK, "storage.locks.holder.LockHolder.wait_for_end", 1, 0, id="waiting for the table"),
-        pytest.param(OLD, DELETE, "storage.locks.holder.LockHolder.wait_for_end", 1, 0, id="waiting for a key"),
-        pytest.param(OLD, DELETE, "files.loading.load._insert", 3, 0, id="repeated"),
-        pytest.param(OLD, DELETE, "files.loading.load._commit", 2, ROWS, id="repeated and committed"),
+        pytest.param(NEW, "", "query.files.loading.load._Ingest.pairs", 1, 0, id="sorted"),
+        pytest.param(NEW, "", "query.files.loading.load._Ingest.check", 2, 0, id="tables written"),
+        pytest.param(NEW, "", "query.files.loading.load._Ingest.run", 2, ROWS, id="tables installed"),
+        pytest.param(NEW, LOCK, "core.storage.locks.holder.LockHolder.wait_for_end", 1, 0, id="waiting for the table"),
+        pytest.param(OLD, DELETE, "core.storage.locks.holder.LockHolder.wait_for_end", 1, 0, id="waiting for a key"),
+        pytest.param(OLD, DELETE, "query.files.loading.load._insert", 3, 0, id="repeated"),
+        pytest.param(OLD, DELETE, "query.files.loading.load._commit", 2, ROWS, id="repeated and committed"),
     ],
 )
 def test_a_killed_copy_leaves_all_rows_or_none(tmp_path, monkeypatch, setup, obstacle, function, step, count):

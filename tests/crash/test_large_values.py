@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.tables.agreement import check_tables
+from phantomdb.query.tables.agreement import check_tables
 from tests.support.storage.killing import kill_after
 from tests.support.tables.large_values import stored_values
 

@@ -12,10 +12,10 @@ from random import Random
 import pytest
 
 import phantomdb
-from phantomdb.core.backups.places import Folder
+from phantomdb.backups.places import Folder
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.indexes.registry import method_named
 from phantomdb.errors import QueryError
+from phantomdb.query.indexes.registry import method_named
 from tests.support.backups import back_up, restored
 from tests.support.indexes import by_index
 from tests.support.paths import TESTS

@@ -17,8 +17,8 @@ import pytest
 import phantomdb
 from phantomdb import dbapi
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.core.errors.statements import UniqueViolation
-from phantomdb.core.values import Interval
+from phantomdb.query.errors import UniqueViolation
+from phantomdb.query.values import Interval
 from tests.support.waiting import repeating
 
 pytestmark = pytest.mark.variants("no-shortcuts")

@@ -19,7 +19,7 @@ from tests.support.registries import without_traces
 PAGES = [*sorted(ROOT.glob("*.md")), ROOT / "clients/javascript/README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 MODULE = re.compile(r"`((?:[\w.]+/)*\w+\.(?:pyx|pxd|py))\b")
 FOLDER = re.compile(r"""(?:(?:open|connect|MongoClient)\("|phantomdb:///)(\w+)\"""")
-SOURCE_FOLDERS = "phantomdb", "core", "frontends", "cluster", "tests", "asv_bench", "docs"
+SOURCE_FOLDERS = "phantomdb", "core", "query", "frontends", "cluster", "tests", "asv_bench", "docs"
 PATH = re.compile(rf"`((?:{'|'.join(SOURCE_FOLDERS)}|clients)/[\w./-]*)`")
 SOURCE_SUFFIXES = {".py", ".pyi", ".pyx", ".pxd", ".h", ".js", ".html", ".json"}
 PAGE_PATH = re.compile(r"(?<![\w/])docs/[\w/-]+\.md\b")

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from phantomdb.core.functions import registry
+from phantomdb.query.functions import registry
 from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.slow
@@ -38,7 +38,7 @@ def test_index_names_what_each_module_defines() -> None:
     program = "import runpy, sys; print(runpy.run_path(sys.argv[1])['index'](), end='')"
     script = DOCS / "make_function_index.py"
     made = subprocess.run([sys.executable, "-c", program, script], capture_output=True, check=True, text=True).stdout
-    assert (ROOT / "core/functions/index.py").read_text("utf-8") == made, f"make it again: python docs/{script.name}"
+    assert (ROOT / "query/functions/index.py").read_text("utf-8") == made, f"make it again: python docs/{script.name}"
 
 
 @pytest.mark.heavy
@@ -46,7 +46,7 @@ def test_index_names_what_each_module_defines() -> None:
 def test_the_order_of_overloads_does_not_depend_on_the_first_call(first: str) -> None:
     """Whichever function a process calls first."""
     program = (
-        "import sys; from phantomdb.core.functions import registry; registry.overloads(sys.argv[1]); "
+        "import sys; from phantomdb.query.functions import registry; registry.overloads(sys.argv[1]); "
         "print([(overload.name, overload.arguments) for overload in registry.all_overloads()])"
     )
     orders = {

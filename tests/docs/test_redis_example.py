@@ -19,9 +19,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.roles import Role
+from phantomdb.embedded.database import Database
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from tests.support.frontends import installed
 from tests.support.needs import need
@@ -245,7 +245,7 @@ def test_the_package_installs(tmp_path: Path) -> None:
         str(tmp_path / "source"),
     ]
     subprocess.run(install, check=True, capture_output=True)
-    program = "from phantomdb.core.frontends import frontend, installed; print(frontend('redis').name in installed())"
+    program = "from phantomdb.query.plugins import frontend, installed; print(frontend('redis').name in installed())"
     done = subprocess.run(
         [sys.executable, "-c", program],
         env=environment(tmp_path / "site"),

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedColumn, UndefinedTable
-from phantomdb.core.frontends import frontend
+from phantomdb.query.errors import FeatureNotSupported, UndefinedColumn, UndefinedTable
+from phantomdb.query.plugins import frontend
 from phantomdb.server.wires import wire_frontend
 from tests.support.frontends import installed
 from tests.support.server.served import served

@@ -22,10 +22,10 @@ from tests.support.paths import ROOT
 
 GENERATED, BUILD = ROOT / "build/release/cython/phantomdb", ROOT / "build/fuzz"
 PARSERS = {
-    "core/_ext/text": "containers csv_records graphql_text hstore_text json_fractions json_parsing json_text sql_text",
-    "core/_ext/text_search": "analyzer parser ranks tsquery tsvector word_cache",
-    "core/_ext/values": "document scalars usual_ranges",
-    "core/_ext/wire": "field_reader",
+    "query/_ext/text": "containers csv_records graphql_text hstore_text json_fractions json_parsing json_text sql_text",
+    "query/_ext/text_search": "analyzer parser ranks tsquery tsvector word_cache",
+    "query/_ext/values": "document scalars usual_ranges",
+    "query/_ext/wire": "field_reader",
     "frontends/postgres/_ext": "conversing fast_queries",
     "protocol/_ext": "messagepack zmtp",
 }

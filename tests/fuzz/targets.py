@@ -17,18 +17,18 @@ from typing import Any, NamedTuple
 from uuid import UUID
 
 import phantomdb
-from phantomdb.core._ext.text import csv_records, graphql_text, hstore_text, json_fractions, json_parsing, sql_text
-from phantomdb.core._ext.wire.field_reader import binary_rows, text_rows
-from phantomdb.core.database import Database
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.files.files import FileFormat
-from phantomdb.core.files.formats.fields import reader_of
-from phantomdb.core.values import INT, JSON, NUMERIC, TEXT, array
+from phantomdb.embedded.database import Database
 from phantomdb.frontends.postgres.conversation import PostgresConversation
 from phantomdb.protocol import frames as zmtp_frames
 from phantomdb.protocol._ext.zmtp import Frames, framed
 from phantomdb.protocol.values import codec, packed, unpacked
+from phantomdb.query._ext.text import csv_records, graphql_text, hstore_text, json_fractions, json_parsing, sql_text
+from phantomdb.query._ext.wire.field_reader import binary_rows, text_rows
+from phantomdb.query.errors import QueryError
+from phantomdb.query.files.files import FileFormat
+from phantomdb.query.files.formats.fields import reader_of
+from phantomdb.query.values import INT, JSON, NUMERIC, TEXT, array
 from tests.support.postgresql import wire
 from tests.support.server.curve_peers import CLIENT_FIELDS, SERVER_FIELDS, meet_our_client, meet_our_server
 

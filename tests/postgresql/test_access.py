@@ -12,7 +12,7 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import QueryError
+from phantomdb.query.errors import QueryError
 from tests.support.postgresql import random_access
 from tests.support.postgresql.server import PostgresServer
 

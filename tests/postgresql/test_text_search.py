@@ -12,9 +12,9 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core.catalog.system.expressions import string_text as quoted
-from phantomdb.core.text_search.configurations import LANGUAGES
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.catalog.system.expressions import string_text as quoted
+from phantomdb.query.text_search.configurations import LANGUAGES
 from tests.support.paths import ROOT
 from tests.support.postgresql.answers import complaint, judge_of, ours, theirs
 from tests.support.postgresql.server import PostgresServer

@@ -20,11 +20,11 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.plans import plan
-from phantomdb.core.query.planning import access
-from phantomdb.core.query.planning.optimizer import optimize
-from phantomdb.core.query.rows import executor, scans
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.executors.rows import executor, scans
+from phantomdb.query.planning import access
+from phantomdb.query.planning.optimizer import optimize
+from phantomdb.query.plans import plan
 
 pytestmark = pytest.mark.slow
 

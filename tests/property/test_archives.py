@@ -15,13 +15,13 @@ from typing import NamedTuple
 import pytest
 
 import phantomdb
-from phantomdb.core.backups import writer as writing
-from phantomdb.core.backups.archive import Archive
-from phantomdb.core.backups.contents import shown
-from phantomdb.core.backups.places import Folder
-from phantomdb.core.backups.restore import restore
-from phantomdb.core.backups.verification import verify
-from phantomdb.core.backups.writer import Writer
+from phantomdb.backups import writer as writing
+from phantomdb.backups.archive import Archive
+from phantomdb.backups.contents import shown
+from phantomdb.backups.places import Folder
+from phantomdb.backups.restore import restore
+from phantomdb.backups.verification import verify
+from phantomdb.backups.writer import Writer
 from phantomdb.core.errors import CorruptionError, InvalidArgument, SnapshotTooOld
 from phantomdb.core.storage.timestamps import timestamp_of
 from tests.support.backups import back_up
@@ -133,7 +133,7 @@ def outcome(place: Folder, moment: int | None, history: str | None = None) -> St
 @pytest.mark.seeds(1)
 def test_a_restore_is_exact_or_fails(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(writing, "FILE_BYTES", 500)
-    monkeypatch.setattr("phantomdb.core.backups.places._sync", lambda _path: None)
+    monkeypatch.setattr("phantomdb.backups.places._sync", lambda _path: None)
     choose = random.Random(seed)
     past = write_archive(tmp_path, choose)
     sound = Folder(str(tmp_path / "archive"))

@@ -190,5 +190,5 @@ class Collections(RuleBasedStateMachine):
 def test_collections_agree_with_a_dict(is_plain: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     if not is_plain:
         monkeypatch.setattr(FastCollection, "of", classmethod(lambda *_: None))
-        monkeypatch.setattr("phantomdb.core.tables.layout.TableLayout.document_rows", lambda *_: None)
+        monkeypatch.setattr("phantomdb.query.tables.layout.TableLayout.document_rows", lambda *_: None)
     run_state_machine_as_test(Collections, settings=settings(max_examples=12, stateful_step_count=25, deadline=None))

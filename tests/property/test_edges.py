@@ -18,11 +18,11 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.functions.registry import FunctionKind
-from phantomdb.core.query.query_executor import is_handed_back
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import QueryError
+from phantomdb.query.functions.registry import FunctionKind
+from phantomdb.query.query_executor import is_handed_back
 from tests.support.query.edges import DEFINITIONS, EDGES, Signature, signatures
 
 pytestmark = pytest.mark.slow

@@ -25,13 +25,13 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.copies import making, manager
-from phantomdb.core.query.query_executor import QueryExecutor
-from phantomdb.core.values import Interval
-from phantomdb.core.values.json import write_json
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import FeatureNotSupported, QueryError
+from phantomdb.query.executors.copies import making, manager
+from phantomdb.query.query_executor import QueryExecutor
+from phantomdb.query.values import Interval
+from phantomdb.query.values.json import write_json
 from tests.support.query.queries import Maker, Query
 from tests.support.tables.schemas import Table, literal_of
 

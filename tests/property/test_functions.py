@@ -20,17 +20,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core._ext.kernels.numerics import round_half_away
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.functions import duckdb_casts, registry
-from phantomdb.core.functions.duckdb_casts import FREE_SCALE
-from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Resolved, Volatility
-from phantomdb.core.query.planning.digits import is_free
-from phantomdb.core.query.vector import functions
-from phantomdb.core.query.vector.arrow import values as arrow_values
-from phantomdb.core.query.vector.lowering.literals import literal
-from phantomdb.core.values import (
+from phantomdb.query import context
+from phantomdb.query._ext.kernels.numerics import round_half_away
+from phantomdb.query.errors import QueryError
+from phantomdb.query.executors.vector import functions
+from phantomdb.query.executors.vector.arrow import values as arrow_values
+from phantomdb.query.executors.vector.lowering.literals import literal
+from phantomdb.query.functions import duckdb_casts, registry
+from phantomdb.query.functions.duckdb_casts import FREE_SCALE
+from phantomdb.query.functions.registry import FunctionKind, Like, Overload, Resolved, Volatility
+from phantomdb.query.planning.digits import is_free
+from phantomdb.query.values import (
     BIGINT,
     BOOL,
     BYTES,
@@ -57,7 +57,7 @@ from phantomdb.core.values import (
     decimal,
     varchar,
 )
-from phantomdb.core.values.numbers import to_real
+from phantomdb.query.values.numbers import to_real
 
 pytestmark = pytest.mark.slow
 

@@ -16,8 +16,8 @@ from hypothesis import given, reject, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.query.errors import QueryError
 
 pytestmark = pytest.mark.slow
 

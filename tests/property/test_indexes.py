@@ -2,7 +2,7 @@
 rollbacks, indexes that come and go, crashes, reopening. All kinds of index at once. A search by an index
 gives the rows of a scan.
 
-check_tables (core/tables/agreement.py) compares, as Database.verify() does; here it is also shown to find each kind of
+check_tables (query/tables/agreement.py) compares, as Database.verify() does; here it is also shown to find each kind of
 disagreement.
 """
 
@@ -19,13 +19,13 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.indexes.access import Access
-from phantomdb.core.indexes.loading import BUILT_IN
-from phantomdb.core.tables.agreement import check_tables
-from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import QueryError
+from phantomdb.query.indexes.access import Access
+from phantomdb.query.indexes.loading import BUILT_IN
+from phantomdb.query.tables.agreement import check_tables
+from phantomdb.query.tables.rows import RowTransaction
 
 pytestmark = pytest.mark.slow
 

@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from pymongo.errors import DuplicateKeyError, WriteError
 
 import phantomdb
-from phantomdb.core.errors.statements import CheckViolation, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.query.errors import CheckViolation, UniqueViolation
 
 TABLES = """
 CREATE COLLECTION people WITH (validator = '{"required": ["name"], "properties": {

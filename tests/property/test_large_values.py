@@ -14,13 +14,13 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.core.backups.places import Folder
-from phantomdb.core.backups.writer import Writer
-from phantomdb.core.errors.statements import CheckViolation, UniqueViolation
-from phantomdb.core.tables.agreement import check_tables
-from phantomdb.core.tables.changes import RowBatch, watch_rows
-from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.backups.places import Folder
+from phantomdb.backups.writer import Writer
+from phantomdb.query.errors import CheckViolation, UniqueViolation
+from phantomdb.query.tables.agreement import check_tables
+from phantomdb.query.tables.changes import RowBatch, watch_rows
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 from tests.support.backups import restored
 from tests.support.tables.copied import session_of
 from tests.support.tables.large_values import LARGE_BYTES, stored_values

@@ -24,20 +24,20 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core.catalog.extensions import EXTENSIONS
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.functions import registry as functions
-from phantomdb.core.functions.registry import Derived, FunctionKind, Like, Overload, Resolved
-from phantomdb.core.support import watchdog
-from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.core.support.long_calls import enforcing
-from phantomdb.core.types import registry as types
-from phantomdb.core.types.containers import Array, Record
-from phantomdb.core.values import JSON, NUMERIC, TEXT, Kind, Type, array, casts, coercion
 from phantomdb.frontends.document.expressions import base as operators
 from phantomdb.frontends.document.expressions.compiler import compile_expression
+from phantomdb.query import context
+from phantomdb.query.catalog.extensions import EXTENSIONS
+from phantomdb.query.errors import QueryError
+from phantomdb.query.functions import registry as functions
+from phantomdb.query.functions.registry import Derived, FunctionKind, Like, Overload, Resolved
+from phantomdb.query.support import watchdog
+from phantomdb.query.support.cancellation import Cancellation
+from phantomdb.query.support.long_calls import enforcing
+from phantomdb.query.types import registry as types
+from phantomdb.query.types.containers import Array, Record
+from phantomdb.query.values import JSON, NUMERIC, TEXT, Kind, Type, array, casts, coercion
 from tests.support.sql.database import sql_database
 from tests.support.type_samples import SAMPLES, SETUP
 

@@ -18,8 +18,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import InvalidDatetime, InvalidTextRepresentation
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.query.errors import InvalidDatetime, InvalidTextRepresentation
 
 pytestmark = pytest.mark.slow
 

@@ -11,11 +11,13 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 import phantomdb
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Domain, Function, StoredExpression, Table, View
-from phantomdb.core.catalog.resolved.holders import holders, with_holders
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.syntax.parse import split
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Domain, Function, StoredExpression, Table, View
+from phantomdb.query.catalog.resolved.holders import holders, with_holders
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import (
     DuplicateColumn,
     DuplicateFunction,
     DuplicateObject,
@@ -24,10 +26,8 @@ from phantomdb.core.errors.statements import (
     UndefinedSchema,
     WrongObjectType,
 )
-from phantomdb.core.plans import plan
-from phantomdb.core.values import Type
-from phantomdb.frontends.sql.frontend import SqlSession
-from phantomdb.frontends.sql.syntax.parse import split
+from phantomdb.query.plans import plan
+from phantomdb.query.values import Type
 
 OBJECTS = """
 CREATE SCHEMA one; CREATE SCHEMA two; CREATE SCHEMA kept;

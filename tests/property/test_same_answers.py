@@ -14,7 +14,7 @@ import pytest
 from bson import ObjectId
 
 import phantomdb
-from phantomdb.core.types import registry
+from phantomdb.query.types import registry
 from tests.support.type_samples import SAMPLES, SETUP
 
 pytestmark = pytest.mark.slow

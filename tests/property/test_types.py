@@ -13,11 +13,11 @@ from typing import Any, NamedTuple
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.query.result import Result
-from phantomdb.core.types import registry
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query.errors import QueryError
+from phantomdb.query.result import Result
+from phantomdb.query.types import registry
 from tests.support.postgresql.server import needed_programs
 from tests.support.postgresql.wire import SYNC, Wire, bind, describe, execute, parse, query, served
 from tests.support.server.served import shared_database

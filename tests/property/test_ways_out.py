@@ -19,8 +19,8 @@ import bson
 import pytest
 
 import phantomdb
-from phantomdb.core.types import registry
-from phantomdb.core.values import JSON_NULL
+from phantomdb.query.types import registry
+from phantomdb.query.values import JSON_NULL
 from phantomdb.server.node.loop import NodeServer
 from tests.support.server.served import served
 from tests.support.type_samples import SAMPLES, SETUP

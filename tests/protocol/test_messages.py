@@ -12,10 +12,9 @@ import msgpack
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.values.giving_up import GiveUp
+from phantomdb.core._ext.support.giving_up import GiveUp
 from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.vector.arrow.results import ReceivedRows
 from phantomdb.protocol import frames
 from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.messagepack import Codec, Extension
@@ -23,6 +22,7 @@ from phantomdb.protocol._ext.mutex import Mutex
 from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.protocol.answers import Rows
 from phantomdb.protocol.values import codec, packed, unpacked
+from phantomdb.query.executors.vector.arrow.results import ReceivedRows
 
 EDGES = [
     sign * (1 << bits) + offset

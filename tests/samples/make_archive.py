@@ -5,10 +5,10 @@ import tempfile
 from contextlib import closing
 
 import phantomdb
-from phantomdb.core.backups.places import Folder
-from phantomdb.core.backups.writer import Writer
-from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.backups.places import Folder
+from phantomdb.backups.writer import Writer
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 
 with (
     tempfile.TemporaryDirectory() as folder,

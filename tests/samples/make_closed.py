@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 
 import phantomdb
-from phantomdb.core.backups.places import Folder
-from phantomdb.core.roles import Role
+from phantomdb.backups.places import Folder
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from tests.support.backups import back_up
 

@@ -9,8 +9,8 @@ import sys
 from contextlib import closing
 
 import phantomdb
-from phantomdb.core.backups.places import place_at
-from phantomdb.core.backups.writer import Writer
+from phantomdb.backups.places import place_at
+from phantomdb.backups.writer import Writer
 
 with phantomdb.open(sys.argv[1], partitions=1) as db:
     db.sql("CREATE TABLE item (id int PRIMARY KEY, name text); INSERT INTO item VALUES (1, 'cup')")

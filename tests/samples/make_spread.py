@@ -16,7 +16,7 @@ from phantomdb.cluster.groups.splits import Splits
 from phantomdb.core.errors import NotLeader, PhantomError
 from phantomdb.core.storage.sharding.copier import Copier
 from phantomdb.core.storage.sharding.participant import Participant
-from phantomdb.core.tables import sharding
+from phantomdb.query.tables import sharding
 from tests.support.cluster.servers import eventually
 from tests.support.cluster.sharded_nodes import Cluster, begin_split, split
 

@@ -12,7 +12,7 @@ from random import Random
 import pytest
 
 import phantomdb
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from tests.support.server.served import served, serving
 from tests.support.server.tokens import ask, bearer, key_file

@@ -16,8 +16,8 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core.roles import Role
-from phantomdb.core.support.budgets import Budget, run_within
+from phantomdb.query.roles import Role
+from phantomdb.query.support.budgets import Budget, run_within
 from phantomdb.server import keys
 from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.admission.turns import Turn, Turns

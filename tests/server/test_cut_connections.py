@@ -26,8 +26,8 @@ from pyarrow import flight
 import phantomdb
 from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.storage.file_names import ATTACHED
-from phantomdb.core.values import Kind
 from phantomdb.protocol import flight_sql
+from phantomdb.query.values import Kind
 from phantomdb.server import ServerOptions
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.flight.port import FlightPort

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 PRELUDE = """
 import os, signal, sys, time
 from phantomdb import cli
-from phantomdb.core.database import Database
+from phantomdb.embedded.database import Database
 from phantomdb.core.errors import DiskFull
 from phantomdb.server import ending, run
 

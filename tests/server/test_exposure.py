@@ -14,7 +14,7 @@ from graphql import get_introspection_query
 
 from phantomdb import App, Context, Limits
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.parts import OPERATIONS
 from phantomdb.server.routes.documents import METHODS

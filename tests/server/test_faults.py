@@ -12,9 +12,9 @@ import httpx
 import msgpack
 import pytest
 
-from phantomdb.core.roles import Role
 from phantomdb.protocol import curve, frames
 from phantomdb.protocol.link import Link
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.node import loop
 from tests.support.server.protocols import CLIENTS, CLOSED, Lines, Mongo, Node, Server, code_of

@@ -100,7 +100,7 @@ print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)"""
 @pytest.mark.parametrize("first", ["pass", "Budget(1)"])
 def test_a_budget_counts_the_arenas_of_a_process_that_serves_and_they_are_given_back(first: str) -> None:
     script = f"""
-from phantomdb.core.support.budgets import Budget, charged_to
+from phantomdb.query.support.budgets import Budget, charged_to
 from phantomdb.core.support.system import IS_PORTABLE, resident_bytes
 from phantomdb.server.interpreter import tune_for_serving
 {first}

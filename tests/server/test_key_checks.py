@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.roles import Role
 from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.admission import authentication
 from phantomdb.server.admission.authentication import Authenticator

@@ -11,7 +11,7 @@ import pytest
 from typer.testing import CliRunner
 
 from phantomdb.cli.app import app
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import keys, run
 from tests.support.server.served import serving
 

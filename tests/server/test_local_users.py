@@ -13,8 +13,8 @@ import httpx
 import pytest
 
 import phantomdb
-from phantomdb.core.roles import Role
 from phantomdb.protocol import sockets
+from phantomdb.query.roles import Role
 from phantomdb.server import application, keys
 from phantomdb.server.admission import local
 from phantomdb.server.node.gate import SECRET_FILE, secret_of

@@ -16,7 +16,7 @@ from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection, connect
 from websockets.typing import Subprotocol
 
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.admission.turns import Turn
 from tests.support.server.served import Client, served

@@ -14,7 +14,7 @@ import httpx
 import pytest
 
 import phantomdb
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.logs import JsonLines
 from tests.support.server.served import Client, served, serving

@@ -20,7 +20,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import ServerOptions, keys, watched_files
 from phantomdb.server.callers import tokens_of
 from phantomdb.server.parts import OPERATIONS

@@ -14,7 +14,7 @@ PROGRAM = """
 import io
 import sys
 import phantomdb
-from phantomdb.core.catalog import codec
+from phantomdb.query.catalog import codec
 from phantomdb.server.warming import warm_up
 
 warm_up()

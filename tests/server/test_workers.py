@@ -16,7 +16,7 @@ import pymongo
 import pytest
 
 import phantomdb
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from tests.support.server.tokens import NOTES, bearer, key_file, token
 from tests.support.server.workers import SHORT_STALL, Served, with_workers

@@ -30,11 +30,12 @@ VARIANTS = {
     "no-shortcuts": Variant(variables="PHANTOMDB_SHORTCUTS=off"),
     "sharded": Variant(options="--spread"),
     "workers": Variant(
-        "concurrency core/query/copies frontends/document frontends/graphql frontends/sql", "--attached 4"
+        "concurrency query/executors/copies frontends/document frontends/graphql frontends/sql", "--attached 4"
     ),
     "compacting": Variant(options="--attached 4 --compacting"),
     "portable": Variant(
-        "attached cli client cluster/node core/_ext/storage core/backups core/storage core/support protocol server",
+        "attached cli client cluster/node core/_ext/storage backups core/storage core/support "
+        "query/support protocol server",
         variables="PHANTOMDB_PORTABLE=1",
     ),
     "jitter": Variant("attached client cluster/locks cluster/node concurrency core/storage dbapi server", "--jitter"),

@@ -33,7 +33,7 @@ from phantomdb.attached.sharing import SharingDatabase
 from phantomdb.core.errors import DatabaseClosed
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.options import Options
-from phantomdb.core.query.sessions.session import Session
+from phantomdb.query.sessions.session import Session
 
 COMPACTION_PAUSE_S = 0.01
 

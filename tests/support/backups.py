@@ -10,12 +10,12 @@ import lz4.frame
 import msgspec
 
 import phantomdb
+from phantomdb.backups.contents import Contents
+from phantomdb.backups.files import read
+from phantomdb.backups.places import Folder
+from phantomdb.backups.restore import restore
+from phantomdb.backups.writer import Writer
 from phantomdb.core._ext.storage.hashing import crc32c_of
-from phantomdb.core.backups.contents import Contents
-from phantomdb.core.backups.files import read
-from phantomdb.core.backups.places import Folder
-from phantomdb.core.backups.restore import restore
-from phantomdb.core.backups.writer import Writer
 from phantomdb.core.errors import DiskFull
 from phantomdb.core.storage.timestamps import AsOf
 

@@ -12,8 +12,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import ExclusionViolation
-from phantomdb.core.tables.exclusions import EXACT_ROWS_MAX, PREFIXES_MAX
+from phantomdb.query.errors import ExclusionViolation
+from phantomdb.query.tables.exclusions import EXACT_ROWS_MAX, PREFIXES_MAX
 from tests.support.lock_schedules import LEVELS, WAITING_LEVELS, Client, Clients
 from tests.support.waiting import PATIENCE_S
 

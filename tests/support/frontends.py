@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from phantomdb.core.frontends import GROUP, frontend
+from phantomdb.query.plugins import GROUP, frontend
 
 
 @contextmanager

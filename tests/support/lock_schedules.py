@@ -14,9 +14,9 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors import statements as e
 from phantomdb.core.storage.locks import Owner
 from phantomdb.dbapi.errors import sqlstate_of
+from phantomdb.query import errors as e
 from tests.support.waiting import PATIENCE_S, lock_waiters, until
 
 SETUP = """

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from phantomdb.core.catalog.system import types as type_rows
-from phantomdb.core.functions import registry as functions
-from phantomdb.core.functions.index import FOR_OWN_TYPES, NAMES
-from phantomdb.core.types import registry as types
+from phantomdb.query.catalog.system import types as type_rows
+from phantomdb.query.functions import registry as functions
+from phantomdb.query.functions.index import FOR_OWN_TYPES, NAMES
+from phantomdb.query.types import registry as types
 
 
 @contextmanager

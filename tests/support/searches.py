@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core.indexes.registry import method_named
+from phantomdb.query.indexes.registry import method_named
 from tests.support.texts import WORDS, bm25, random_text
 
 ROWS = 1000  # with fewer, a filter makes a scan cheaper than the index of vectors

@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.instance import Instance
 from phantomdb.core.storage.store import LocalStore
-from phantomdb.core.tables import sharding, sharding_rules
-from phantomdb.core.tables.rows import TableStore
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.embedded.instance import Instance
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.tables import sharding, sharding_rules
+from phantomdb.query.tables.rows import TableStore
+from tests.simulator.local_groups import LocalGroups
 
 GROUPS = 2
 _FILES = "looks at the root's files or entries"

@@ -7,8 +7,8 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from phantomdb.core.indexes.keys import after
-from phantomdb.core.indexes.vectors.centres import SETS, CentreSet
+from phantomdb.query.indexes.keys import after
+from phantomdb.query.indexes.vectors.centres import SETS, CentreSet
 
 OPERATORS = {"l2": "<->", "cosine": "<=>", "ip": "<#>", "l1": "<+>"}
 

@@ -18,7 +18,7 @@ from tests.support.cluster.servers import spread
 from tests.support.cluster.sharded_nodes import Cluster
 
 WAYS = "open", "attach", "connect", "aio.open", "aio.connect", "cluster"
-_AWAITED = "phantomdb.client.awaited.", "phantomdb.core.consumers.batches", "contextlib"  # they have awaited methods
+_AWAITED = "phantomdb.client.awaited.", "phantomdb.query.consumers.batches", "contextlib"  # they have awaited methods
 
 
 class Loop:

@@ -21,10 +21,10 @@ from ..storage.sstable.block cimport KIND_RANGE_DELETE
 from ..storage.hashing cimport key_hash, prefix_of_hash
 from ..storage.sharding cimport AREA_BYTES, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT, TABLES_PREFIX, HASH_SLOT_COUNT, id_of
 from ..storage.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, checked, fail, raise_status
-from ..values.key_tuple cimport KEY_NULL_FIRST, KEY_NULL_LAST, key_read
-from ..values.record cimport FIELD_NULL
-from ..values.scalars cimport (VALUE_ANY, VALUE_BOOL, VALUE_BYTES, VALUE_UUID, Buffer, buffer_append, buffer_free,
-                               buffer_init, buffer_reserve)
+from ..codec.key_tuple cimport KEY_NULL_FIRST, KEY_NULL_LAST, key_read
+from ..codec.record cimport FIELD_NULL
+from ..codec.scalars cimport (VALUE_ANY, VALUE_BOOL, VALUE_BYTES, VALUE_UUID, Buffer, buffer_append, buffer_free,
+                              buffer_init, buffer_reserve)
 
 cdef enum:
     STACK_BYTES = 256

@@ -1,4 +1,4 @@
-"""Counts the memory that a request holds, where it is allocated. Use it through core/support/budgets.py."""
+"""Counts the memory that a request holds, where it is allocated. Use it through query/support/budgets.py."""
 
 class Budget:
     """The memory that one request may hold at a time. Once a budget is spent, it stays so."""

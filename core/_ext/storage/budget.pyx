@@ -118,11 +118,11 @@ cdef bint _is_installed = False
 # These modules take locks of all clients without `with`, or count what all clients use. An error out of nowhere could
 # leave a lock or a place taken for ever.
 cdef tuple _LOCKING = (
-    "logging", "threading", "importlib", "phantomdb.core.catalog.sequences", "phantomdb.core.query.copies.reading",
-    "phantomdb.core.storage.background", "phantomdb.core.storage.locks", "phantomdb.core.support.interruptible",
-    "phantomdb.core.support.long_calls", "phantomdb.core.support.watchdog", "phantomdb.core.query.sessions",
+    "logging", "threading", "importlib", "phantomdb.query.catalog.sequences", "phantomdb.query.executors.copies.reading",
+    "phantomdb.core.storage.background", "phantomdb.core.storage.locks", "phantomdb.query.support.interruptible",
+    "phantomdb.query.support.long_calls", "phantomdb.query.support.watchdog", "phantomdb.query.sessions",
     "phantomdb.server.admission.quotas", "phantomdb.server.admission.turns", "phantomdb.server.interpreter",
-    "phantomdb.server.watched_files", "phantomdb.core.query.repetition", "phantomdb.core.support.cancellation",
+    "phantomdb.server.watched_files", "phantomdb.query.repetition", "phantomdb.query.support.cancellation",
 )
 
 

@@ -26,7 +26,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, RowMode, Target
 from phantomdb.core.storage.locks.table import Watchable, is_timeout, serials
-from phantomdb.core.support.stopping import running_work, check, thread
+from phantomdb.core.support.stopping import check, running_work, thread
 
 RowLock = tuple[bytes, RowMode]  # with an internal key
 HeldLock = RowLock | tuple[Target, Mode]

@@ -30,16 +30,14 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol, TypeVar
 
-from phantomdb.core._ext.rows.work_limit import is_inline
 from phantomdb.core._ext.storage.transactions.lock_owners import Owner
-from phantomdb.core._ext.values.giving_up import WouldBlock
+from phantomdb.core._ext.support.giving_up import WouldBlock
+from phantomdb.core._ext.support.work_limit import is_inline
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, Target, described
-from phantomdb.core.support.stopping import running_work, check, thread, waiting
-
-if TYPE_CHECKING:
+from phantomdb.core.support.stopping import check, running_work, thread, waiting
 
 K = TypeVar("K")
 CHECK_S = 0.1  # interval at which a waiter checks whether it should stop

@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.backups.backlog import copy_with_backlog
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.options import Options
+from phantomdb.core.storage.backlog import copy_with_backlog
 from phantomdb.core.storage.building import new_store
 from phantomdb.core.storage.limits import FORMAT_REPLICATED
 from phantomdb.core.storage.sharding.rules import TABLES

@@ -2,7 +2,7 @@
 
     clear      deletes what an earlier attempt has left there
     follow     the first call copies all keys at a snapshot; each later one what the root has committed since
-    ...        the caller stops the writers, follows once more, and commits the rules (core/tables/sharding.py)
+    ...        the caller stops the writers, follows once more, and commits the rules (query/tables/sharding.py)
 
 Each commit goes to one group, and validates in the root that the move still has its token, and its ids no rules. So a
 copier that was cut off or overtaken writes nothing. Feeds leave these commits out (moved_rows.py).

@@ -1,6 +1,6 @@
 """The fast path of a collection's calls, which needs neither the catalog nor a Transaction.
 
-It is valid for one version of the catalog, like the direct runs of statements (core/query/fast/statements.py), which
+It is valid for one version of the catalog, like the direct runs of statements (query/fast/statements.py), which
 make its writes. A call that it cannot run takes the general path.
 """
 
@@ -10,18 +10,6 @@ import datetime
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.rows.documents.rows import DOCUMENTS, ROWS
-from phantomdb.core._ext.rows.documents.writer import DocumentWriter
-from phantomdb.core._ext.rows.row_reader import STALE
-from phantomdb.core._ext.rows.runs.statements import RunCounter
-from phantomdb.core._ext.rows.writes import begin as begin_fenced
-from phantomdb.core.indexes.keys import OrderedKeys
-from phantomdb.core.query.fast.statements import direct_run
-from phantomdb.core.query.result import Result
-from phantomdb.core.roles import Role
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.tables.collections import with_old_times
-from phantomdb.core.tables.rules import rules_of
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.datetimes import near_times
 from phantomdb.frontends.document.filters.compiler import PLAIN
@@ -29,12 +17,24 @@ from phantomdb.frontends.document.storage.documents import Documents, PlainDocum
 from phantomdb.frontends.document.storage.sizes import check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable, document_table
 from phantomdb.frontends.document.values import Document
+from phantomdb.query._ext.rows.documents.rows import DOCUMENTS, ROWS
+from phantomdb.query._ext.rows.documents.writer import DocumentWriter
+from phantomdb.query._ext.rows.row_reader import STALE
+from phantomdb.query._ext.rows.runs.statements import RunCounter
+from phantomdb.query._ext.rows.writes import begin as begin_fenced
+from phantomdb.query.fast.statements import direct_run
+from phantomdb.query.indexes.keys import OrderedKeys
+from phantomdb.query.result import Result
+from phantomdb.query.roles import Role
+from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.tables.collections import with_old_times
+from phantomdb.query.tables.rules import rules_of
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.sessions.session import Session
 
 T = TypeVar("T")
 _ADMIN = Role.ADMIN

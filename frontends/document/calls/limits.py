@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import StatementTimeout
-from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.core.support.long_calls import enforcing
 from phantomdb.frontends.document.errors import MaxTimeMSExpired
+from phantomdb.query.errors import StatementTimeout
+from phantomdb.query.support.cancellation import Cancellation
+from phantomdb.query.support.long_calls import enforcing
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
 
 
 class CallLimit:

@@ -25,8 +25,8 @@ from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.documents import CollationArgument, Hint, UpdateArgument
-    from phantomdb.core.tables.layout import TableLayout
+    from phantomdb.query.plugins.documents import CollationArgument, Hint, UpdateArgument
+    from phantomdb.query.tables.layout import TableLayout
 
 FilterArgument = Mapping[str, object]
 Projection = Mapping[str, object] | Sequence[str] | None

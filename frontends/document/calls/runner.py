@@ -12,10 +12,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.rows.documents.rows import DOCUMENTS
-from phantomdb.core._ext.rows.row_reader import STALE
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.roles import Role
 from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView, invalid_text
@@ -23,16 +20,19 @@ from phantomdb.frontends.document.storage.documents import Documents, PlainDocum
 from phantomdb.frontends.document.storage.names import create, find, table_in
 from phantomdb.frontends.document.storage.opening import documents_of, documents_to_change
 from phantomdb.frontends.document.values import Document
+from phantomdb.query._ext.rows.documents.rows import DOCUMENTS
+from phantomdb.query._ext.rows.row_reader import STALE
+from phantomdb.query.roles import Role
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.frontends.documents import Transaction
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import KeyTransaction
-    from phantomdb.core.support.shortcuts import Reason
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.plugins.documents import Transaction
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.support.shortcuts import Reason
+    from phantomdb.query.tables.rows import RowTransaction
 
 T = TypeVar("T")
 

@@ -12,11 +12,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.collections import replace_index
-from phantomdb.core.catalog.constraints import set_expiry
-from phantomdb.core.catalog.objects import IndexState
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.frontends.document.commands.arguments import flag, integer, options_of
 from phantomdb.frontends.document.errors import (
     AmbiguousIndexKeyPattern,
@@ -30,12 +25,17 @@ from phantomdb.frontends.document.errors import (
 from phantomdb.frontends.document.indexes.labels import is_search_index, label_of
 from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.tables import DocumentTable, document_table, is_of_id
+from phantomdb.query.catalog.collections import replace_index
+from phantomdb.query.catalog.constraints import set_expiry
+from phantomdb.query.catalog.objects import IndexState
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import UniqueViolation
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Index, Table
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.values import Document
+    from phantomdb.query.catalog.objects import Index, Table
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 _CHANGES = ("expireAfterSeconds", "hidden", "unique", "prepareUnique")
 SECONDS_MAX = (1 << 31) - 1

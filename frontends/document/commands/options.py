@@ -9,12 +9,6 @@ from typing import TYPE_CHECKING
 
 from bson.json_util import RELAXED_JSON_OPTIONS, dumps, loads
 
-from phantomdb.core.catalog.alteration import set_validator
-from phantomdb.core.catalog.collections import set_cap, set_validation
-from phantomdb.core.catalog.constraints import create_index, drop_index
-from phantomdb.core.catalog.objects import PipelineView, Table
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.roles import Role
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.frontends.document import sharding
 from phantomdb.frontends.document.collation import document_of, locale_of
@@ -26,12 +20,18 @@ from phantomdb.frontends.document.indexes.definitions import id_definition
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.names import create, find, find_view, is_listed, pipeline_of, schemas
 from phantomdb.frontends.document.storage.tables import default_locale, document_table, is_of_id
+from phantomdb.query.catalog.alteration import set_validator
+from phantomdb.query.catalog.collections import set_cap, set_validation
+from phantomdb.query.catalog.constraints import create_index, drop_index
+from phantomdb.query.catalog.objects import PipelineView, Table
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.roles import Role
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.values import Document
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 CAP_BYTES_MAX = 1 << 50
 CAP_COUNT_MAX = (1 << 31) - 1  # MongoDB shows it for a max of 0 or less, which means no limit

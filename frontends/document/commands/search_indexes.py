@@ -6,7 +6,6 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core.catalog.constraints import create_index, drop_index
 from phantomdb.frontends.document.calls.runner import without_receipt
 from phantomdb.frontends.document.commands.arguments import collection_name, options_of
 from phantomdb.frontends.document.errors import (
@@ -20,12 +19,13 @@ from phantomdb.frontends.document.indexes.labels import SEARCH, TEXT, Label
 from phantomdb.frontends.document.search.arguments import members, one_or_more
 from phantomdb.frontends.document.search.indexes import described, labelled
 from phantomdb.frontends.document.storage.names import create, table_in
+from phantomdb.query.catalog.constraints import create_index, drop_index
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.values import Document
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 T = TypeVar("T")
 

@@ -12,11 +12,7 @@ from typing import TYPE_CHECKING
 
 from bson import Int64
 
-from phantomdb.core.access.rights import denied
-from phantomdb.core.catalog.objects import IndexState, Table
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.roles import Role
-from phantomdb.core.tables.agreement import check_table
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.calls.runner import all_tables
 from phantomdb.frontends.document.commands.arguments import collection_name, integer, options_of
@@ -29,11 +25,15 @@ from phantomdb.frontends.document.storage.measures import Measures, may_measure,
 from phantomdb.frontends.document.storage.names import find
 from phantomdb.frontends.document.storage.opening import documents_of
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
+from phantomdb.query.access.rights import denied
+from phantomdb.query.catalog.objects import IndexState, Table
+from phantomdb.query.roles import Role
+from phantomdb.query.tables.agreement import check_table
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.storage.documents import Documents
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 
 def run_collection_statistics(session: Session, command: Mapping[str, object]) -> Document:

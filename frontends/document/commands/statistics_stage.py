@@ -16,9 +16,9 @@ from phantomdb.frontends.document.storage.names import table_in
 from phantomdb.frontends.document.storage.opening import documents_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.values import Document
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 
 def statistics_stage(argument: object) -> Callable[[Session, RowTransaction, str], Document]:

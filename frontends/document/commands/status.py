@@ -12,8 +12,8 @@ from bson import Int64
 from phantomdb.core.support.clock import started, utc_now
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.values import Document
+    from phantomdb.query.sessions.session import Session
 
 VERSION = "8.0.0"  # documents have the semantics of this MongoDB
 

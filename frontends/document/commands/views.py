@@ -11,9 +11,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.collections import create_pipeline_view
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.catalog.work import Change
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.commands.arguments import collection_name
 from phantomdb.frontends.document.errors import (
@@ -26,12 +23,15 @@ from phantomdb.frontends.document.errors import (
 from phantomdb.frontends.document.pipelines import VIEW_DEPTH_MAX, Aggregation
 from phantomdb.frontends.document.stages.base import LAST_ONLY, Pipeline, check_stages
 from phantomdb.frontends.document.storage import names
+from phantomdb.query.catalog.collections import create_pipeline_view
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.catalog.work import Change
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import PipelineView
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.catalog.objects import PipelineView
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 
 def checked_source(value: object) -> str:

@@ -7,7 +7,6 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from phantomdb.core.support.budgets import require_room
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.base import (
     ITEM_BYTES,
@@ -34,6 +33,7 @@ from phantomdb.frontends.document.expressions.base import (
 )
 from phantomdb.frontends.document.expressions.logic import check_variable
 from phantomdb.frontends.document.values import MISSING, Document, Number, OrderKey, order_key
+from phantomdb.query.support.budgets import require_room
 
 
 @nullable("$arrayElemAt", 2)

@@ -13,8 +13,6 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from phantomdb.core.support.clock import utc_now
-from phantomdb.core.support.long_calls import enforcing
-from phantomdb.core.support.watchdog import allow_interrupts
 from phantomdb.frontends.document.column_order import SortKeys, with_keys
 from phantomdb.frontends.document.errors import CommandNotSupported, InvalidPipelineOperator
 from phantomdb.frontends.document.expressions import (
@@ -38,6 +36,8 @@ from phantomdb.frontends.document.expressions.base import (
 )
 from phantomdb.frontends.document.scores import unscored
 from phantomdb.frontends.document.values import MISSING, Document, stored
+from phantomdb.query.support.long_calls import enforcing
+from phantomdb.query.support.watchdog import allow_interrupts
 
 __all__ = ["FAMILIES", "OPERATORS", "UNSUPPORTED", "compile_evaluate", "compile_expression", "get_path"]
 

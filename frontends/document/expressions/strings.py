@@ -10,9 +10,6 @@ from typing import Any
 
 from bson import Code
 
-from phantomdb.core._ext.kernels.texts import trim
-from phantomdb.core.functions.text.expressions import Expression as RegularExpression
-from phantomdb.core.functions.text.expressions import TimeLimit
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.base import (
     CHECK,
@@ -34,6 +31,9 @@ from phantomdb.frontends.document.expressions.base import (
 from phantomdb.frontends.document.filters.conjuncts import is_regex, option_flags
 from phantomdb.frontends.document.operands import compile_pattern, truncated
 from phantomdb.frontends.document.values import MISSING, Document
+from phantomdb.query._ext.kernels.texts import trim
+from phantomdb.query.functions.text.expressions import Expression as RegularExpression
+from phantomdb.query.functions.text.expressions import TimeLimit
 
 # MongoDB changes the case of ASCII letters alone.
 _UPPER, _LOWER = str.maketrans(ascii_lowercase, ascii_uppercase), str.maketrans(ascii_uppercase, ascii_lowercase)

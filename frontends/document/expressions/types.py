@@ -13,7 +13,6 @@ from uuid import UUID
 import bson
 from bson import Binary, Decimal128, ObjectId, Timestamp
 
-from phantomdb.core.support.budgets import require_room_to_encode
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, ConversionFailure, DocumentError
 from phantomdb.frontends.document.expressions.base import (
@@ -29,6 +28,7 @@ from phantomdb.frontends.document.expressions.base import (
 )
 from phantomdb.frontends.document.operands import TYPE_NUMBERS, whole
 from phantomdb.frontends.document.values import DECIMAL_CONTEXT, Document
+from phantomdb.query.support.budgets import require_room_to_encode
 
 Number = TypeVar("Number", float, Decimal)
 _NUMBER = re.compile(r"[+-]?(?:(?P<digits>\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf|infinity|nan)", re.IGNORECASE)

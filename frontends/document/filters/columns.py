@@ -23,11 +23,6 @@ from typing import TypeVar
 from bson import Decimal128
 from msgspec.structs import replace
 
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.frontends.documents import Projection
-from phantomdb.core.values import DOUBLE, Interval, Kind, Type, array, in_documents
-from phantomdb.core.values.casts import caster
-from phantomdb.core.values.numbers import to_real
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.column_order import (
     SortKeys,
@@ -45,6 +40,11 @@ from phantomdb.frontends.document.column_order import (
 from phantomdb.frontends.document.datetimes import in_utc
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.conjuncts import has_operators
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plugins.documents import Projection
+from phantomdb.query.values import DOUBLE, Interval, Kind, Type, array, in_documents
+from phantomdb.query.values.casts import caster
+from phantomdb.query.values.numbers import to_real
 
 _Parts = TypeVar("_Parts", bound=Iterable[object])
 _ORDERING = frozenset("$lt $lte $gt $gte".split())

@@ -1,4 +1,4 @@
-"""Checks a filter of MongoDB, and compiles it to the tree that core/_ext/rows/documents/matcher.pyx runs.
+"""Checks a filter of MongoDB, and compiles it to the tree that query/_ext/rows/documents/matcher.pyx runs.
 
     compile_filter({"age": {"$gte": 18}, "tags": "red"})  ->  Filter: tree, matcher, conjuncts, equalities
 
@@ -19,9 +19,6 @@ from bson import Int64, ObjectId
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core._ext.rows.documents.matcher import Matcher
-from phantomdb.core.support.long_calls import check_call
 from phantomdb.frontends.document import collation, values
 from phantomdb.frontends.document.column_order import (
     TypedText,
@@ -40,6 +37,9 @@ from phantomdb.frontends.document.filters.conjuncts import Conjunct, FilterTerms
 from phantomdb.frontends.document.filters.text import TextQuery, text_query, uses_text, without_text
 from phantomdb.frontends.document.operands import compile_pattern, truncated, type_mask, whole
 from phantomdb.frontends.document.values import SCALARS, Document, Regex
+from phantomdb.query import context
+from phantomdb.query._ext.rows.documents.matcher import Matcher
+from phantomdb.query.support.long_calls import check_call
 
 Tree = tuple[Any, ...]
 Path = tuple[str, ...]

@@ -18,10 +18,10 @@ from bson import ObjectId
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.values import Interval
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.values import MISSING, SCALARS, Regex
+from phantomdb.query.values import Interval
 
 _OPTIONS = {"i": re.IGNORECASE, "m": re.MULTILINE, "s": re.DOTALL, "x": re.VERBOSE, "u": re.UNICODE}
 _REGEXES = (Regex, re.Pattern)

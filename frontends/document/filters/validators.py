@@ -16,7 +16,7 @@ from phantomdb.frontends.document.filters.json_schema import Schema
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
+    from phantomdb.query.catalog.objects import Table
 
 LOGGER = "phantomdb.documents"
 

@@ -21,17 +21,6 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.catalog.objects import ColumnStatistics, Index, Table
-from phantomdb.core.indexes.access import ENTRY_COST, START_COST, Access, Statistics
-from phantomdb.core.indexes.keys import ByteRange, OrderedKeys
-from phantomdb.core.indexes.layout import IndexLayout as EntryLayout
-from phantomdb.core.indexes.selectivity import fraction_of
-from phantomdb.core.indexes.terms import Choice, KeyTerm
-from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.access import candidates_for_terms
-from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST
-from phantomdb.core.values import ANY
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
@@ -39,10 +28,21 @@ from phantomdb.frontends.document.indexes.ties import Ties
 from phantomdb.frontends.document.scores import TEXT_SCORE, is_meta, not_available
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.storage.tables import DocumentTable
+from phantomdb.query.catalog.keys import ROWS_PREFIX
+from phantomdb.query.catalog.objects import ColumnStatistics, Index, Table
+from phantomdb.query.executors.rows.parts import ROW_COST, SORT_COST
+from phantomdb.query.indexes.access import ENTRY_COST, START_COST, Access, Statistics
+from phantomdb.query.indexes.keys import ByteRange, OrderedKeys
+from phantomdb.query.indexes.layout import IndexLayout as EntryLayout
+from phantomdb.query.indexes.selectivity import fraction_of
+from phantomdb.query.indexes.terms import Choice, KeyTerm
+from phantomdb.query.planning.access import candidates_for_terms
+from phantomdb.query.plans import plan
+from phantomdb.query.values import ANY
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.frontends.documents import Hint, IndexKeys
+    from phantomdb.query.plugins.documents import Hint, IndexKeys
 
 Sort = Sequence[tuple[str, int]]
 _OPERATORS = {"eq": "=", "missing": "=", "in": "=", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}

@@ -9,9 +9,9 @@ from __future__ import annotations
 import json
 from typing import NamedTuple
 
-from phantomdb.core.catalog.constraints import IndexDefinition
-from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.frontends.document.values import Document
+from phantomdb.query.catalog.constraints import IndexDefinition
+from phantomdb.query.catalog.objects import Index, IndexColumn, Table
 
 TEXT, SEARCH, VECTOR_SEARCH = "text", "search", "vectorSearch"
 OF_TEXTS, OF_VECTORS = "document_texts", "document_vectors"  # the methods

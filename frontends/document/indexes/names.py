@@ -11,9 +11,9 @@ from __future__ import annotations
 from binascii import crc32
 from typing import Any
 
-from phantomdb.core.catalog.names import MAX_NAME_BYTES
-from phantomdb.core.catalog.objects import Table
 from phantomdb.frontends.document.errors import CannotCreateIndex
+from phantomdb.query.catalog.names import MAX_NAME_BYTES
+from phantomdb.query.catalog.objects import Table
 
 ID_INDEX = "_id_"
 _LONG = ".~"  # precedes the hash of a name that was too long

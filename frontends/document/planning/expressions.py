@@ -14,8 +14,6 @@ from collections.abc import Callable, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from phantomdb.core.plans import plan
-from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ
 from phantomdb.frontends.document.planning.values import (
     NUMBERS,
     Absence,
@@ -26,6 +24,8 @@ from phantomdb.frontends.document.planning.values import (
     constant,
     value_at,
 )
+from phantomdb.query.plans import plan
+from phantomdb.query.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ
 
 Compile = Callable[["Expressions", object], Value]
 OPERATORS: dict[str, Compile] = {}

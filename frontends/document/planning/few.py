@@ -18,11 +18,11 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.query.planning.counts import counted
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.storage.documents import Documents, Match, PlainDocuments
+from phantomdb.query.planning.counts import counted
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.stages.base import Pipeline

@@ -18,26 +18,26 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.spilling.spool import spooled
-from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core.errors.statements import QueryError, StatementCancelled
-from phantomdb.core.plans import plan
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import BOOL
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.planning.stages import StageRows, Stages
 from phantomdb.frontends.document.planning.values import Binding, Mixed, NotPlanned, ObjectShape, Value
 from phantomdb.frontends.document.storage.names import find_view, table_in
 from phantomdb.frontends.document.storage.tables import document_table
+from phantomdb.query._ext.rows.spilling.spool import spooled
+from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query.errors import QueryError, StatementCancelled
+from phantomdb.query.plans import plan
+from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.values import BOOL
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.query.planning.known_fields import KnownFields
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.stages.base import Pipeline
     from phantomdb.frontends.document.values import Document
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.planning.known_fields import KnownFields
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 LEAST_ROWS = 2000  # with fewer documents the stages are faster than planning
 LOADING_ROWS = 5  # times as many if DuckDB must be loaded first

@@ -18,11 +18,6 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core._ext.values.field_path import EXACT
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, array
 from phantomdb.frontends.document.column_order import TypedDirection
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.planning.expressions import Expressions, quotient
@@ -45,11 +40,16 @@ from phantomdb.frontends.document.planning.values import (
 )
 from phantomdb.frontends.document.sorting import direction
 from phantomdb.frontends.document.storage.tables import ID
+from phantomdb.query._ext.values.field_path import EXACT
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.values import BIGINT, BOOL, BYTES, DOUBLE, array
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.planning.known_fields import KnownFields
     from phantomdb.frontends.document.stages.base import Pipeline
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.planning.known_fields import KnownFields
 
 MOST_DOCUMENTS = 10_000  # of a collection, read one by one by their keys
 MOST_VALUES = 200  # of $in

@@ -21,17 +21,17 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from phantomdb.core._ext.values.field_path import EXACT, LONG, NUMBER
-from phantomdb.core.plans import plan
-from phantomdb.core.values import BIGINT, BOOL, DOUBLE, TEXT, TIMESTAMP, TIMESTAMPTZ, Kind, Type
 from phantomdb.frontends.document.datetimes import as_kind, last_of
 from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.frontends.document.values import ObjectId, is_long
+from phantomdb.query._ext.values.field_path import EXACT, LONG, NUMBER
+from phantomdb.query.plans import plan
+from phantomdb.query.values import BIGINT, BOOL, DOUBLE, TEXT, TIMESTAMP, TIMESTAMPTZ, Kind, Type
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.plans.builder import Builder
-    from phantomdb.core.query.planning.known_fields import KnownFields
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.planning.known_fields import KnownFields
+    from phantomdb.query.plans.builder import Builder
 
 OBJECT_ID = Type(Kind.OBJECT_ID)
 TYPES = (BIGINT, DOUBLE, TEXT, BOOL, TIMESTAMPTZ, OBJECT_ID)

@@ -5,17 +5,17 @@ from __future__ import annotations
 import msgspec
 from bson.json_util import dumps
 
-from phantomdb.core._ext.search.vector_values import MAX_DIMENSIONS
-from phantomdb.core.catalog.constraints import IndexDefinition
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.indexes.text.analyzers import LUCENE_ANALYZERS
-from phantomdb.core.indexes.text.documents import TextField, TextMapping
 from phantomdb.frontends.document.commands.arguments import flag, integer, one_of
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.indexes.labels import SEARCH, VECTOR_SEARCH, Label
 from phantomdb.frontends.document.search.arguments import members, object_of, one_or_more, text_of
 from phantomdb.frontends.document.search.indexes import DISTANCES
 from phantomdb.frontends.document.values import Document
+from phantomdb.query._ext.search.vector_values import MAX_DIMENSIONS
+from phantomdb.query.catalog.constraints import IndexDefinition
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.indexes.text.analyzers import LUCENE_ANALYZERS
+from phantomdb.query.indexes.text.documents import TextField, TextMapping
 
 _STANDARD = TextField("lucene.standard", "lucene.standard")
 _ANALYZERS = ("analyzer", "searchAnalyzer")

@@ -8,11 +8,11 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import Index, IndexState, Table
-from phantomdb.core.indexes.formats import is_outdated
-from phantomdb.core.indexes.registry import method_of
 from phantomdb.frontends.document.errors import IndexNotFound
 from phantomdb.frontends.document.indexes.labels import SEARCH, TEXT, VECTOR_SEARCH, Label, label_of
+from phantomdb.query.catalog.objects import Index, IndexState, Table
+from phantomdb.query.indexes.formats import is_outdated
+from phantomdb.query.indexes.registry import method_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document

@@ -16,23 +16,23 @@ from functools import reduce
 from operator import and_
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.search.bm25 import ScoredTerm
-from phantomdb.core.indexes.text.analyzers import analyzer
-from phantomdb.core.indexes.text.documents import TextMapping
-from phantomdb.core.indexes.text.paths import TextLists
-from phantomdb.core.indexes.text.selections import AllOf, AnyOf, Selection, Word
 from phantomdb.frontends.document.commands.arguments import integer, one_of
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text
 from phantomdb.frontends.document.indexes.labels import SEARCH
 from phantomdb.frontends.document.scores import SEARCH_SCORE, scored
 from phantomdb.frontends.document.search.arguments import factor, members, one_or_more, text_of
 from phantomdb.frontends.document.search.indexes import search_index
+from phantomdb.query._ext.search.bm25 import ScoredTerm
+from phantomdb.query.indexes.text.analyzers import analyzer
+from phantomdb.query.indexes.text.documents import TextMapping
+from phantomdb.query.indexes.text.paths import TextLists
+from phantomdb.query.indexes.text.selections import AllOf, AnyOf, Selection, Word
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.index_search import EntryReader
     from phantomdb.frontends.document.filters.compiler import Filter
     from phantomdb.frontends.document.storage.documents import Documents, Match
     from phantomdb.frontends.document.values import Document
+    from phantomdb.query._ext.rows.index_search import EntryReader
 
 _OPERATORS = ("text", "phrase", "compound")
 _CLAUSES = ("must", "filter", "should", "mustNot")

@@ -13,20 +13,20 @@ from uuid import UUID
 
 from bson import Int64, ObjectId
 
-from phantomdb.core.indexes.text import analyzers
-from phantomdb.core.indexes.text.analyzers import lower_case, text_analyzer, without_diacritics
-from phantomdb.core.indexes.text.documents import key_word
-from phantomdb.core.indexes.text.paths import TextLists
-from phantomdb.core.indexes.text.selections import AllOf, AnyOf, Word
 from phantomdb.frontends.document.errors import ExpressionError
 from phantomdb.frontends.document.indexes.partial import has_all
+from phantomdb.query.indexes.text import analyzers
+from phantomdb.query.indexes.text.analyzers import lower_case, text_analyzer, without_diacritics
+from phantomdb.query.indexes.text.documents import key_word
+from phantomdb.query.indexes.text.paths import TextLists
+from phantomdb.query.indexes.text.selections import AllOf, AnyOf, Word
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.index_search import EntryReader
-    from phantomdb.core.catalog.objects import Index
     from phantomdb.frontends.document.filters.compiler import Filter
     from phantomdb.frontends.document.storage.tables import DocumentTable
     from phantomdb.frontends.document.values import Document
+    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query.catalog.objects import Index
 
 _KEY_VALUES = (int, Int64, str, bool, ObjectId, UUID)  # which are stored as they are given
 

@@ -12,13 +12,6 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from phantomdb.core.indexes.conditions import Condition
-from phantomdb.core.indexes.method import Search
-from phantomdb.core.indexes.registry import method_of
-from phantomdb.core.indexes.sharding.asking import InGroups
-from phantomdb.core.plans import plan
-from phantomdb.core.types.vectors.data_types import Halfvec, Vector
-from phantomdb.core.types.vectors.documents import vector_at, vector_of
 from phantomdb.frontends.document.commands.arguments import flag, integer
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter, compile_filter
@@ -28,11 +21,18 @@ from phantomdb.frontends.document.search.arguments import members, object_of, te
 from phantomdb.frontends.document.search.indexes import search_index
 from phantomdb.frontends.document.sorting import Descending
 from phantomdb.frontends.document.values import Document, stored
+from phantomdb.query.indexes.conditions import Condition
+from phantomdb.query.indexes.method import Search
+from phantomdb.query.indexes.registry import method_of
+from phantomdb.query.indexes.sharding.asking import InGroups
+from phantomdb.query.plans import plan
+from phantomdb.query.types.vectors.data_types import Halfvec, Vector
+from phantomdb.query.types.vectors.documents import vector_at, vector_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Index, Table
     from phantomdb.frontends.document.expressions.base import Variables
     from phantomdb.frontends.document.storage.documents import Documents, Match
+    from phantomdb.query.catalog.objects import Index, Table
 
 CANDIDATES_MAX = 10_000
 # By the operator that an index ranks by: its function, and Atlas's score for its result.

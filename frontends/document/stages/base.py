@@ -8,7 +8,6 @@ from typing import Any
 
 from msgspec import Struct, field
 
-from phantomdb.core.query.workspace import Workspace
 from phantomdb.frontends.document import scores
 from phantomdb.frontends.document.errors import CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expressions.base import Evaluate, Variables, fail
@@ -18,6 +17,7 @@ from phantomdb.frontends.document.filters.text import uses_text
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.values import MISSING, Document, decode, pack
+from phantomdb.query.workspace import Workspace
 
 Stage = Callable[[Iterable[Document]], Iterator[Document]]
 Pipeline = Sequence[Mapping[str, Any]]

@@ -11,12 +11,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from phantomdb.core.values import Type
 from phantomdb.frontends.document.column_order import SortKeys, Types, below, equated, ordered, refusal, within
 from phantomdb.frontends.document.filters.columns import ColumnOperands, same_or
 from phantomdb.frontends.document.filters.conjuncts import has_operators
 from phantomdb.frontends.document.stages.base import Pipeline
 from phantomdb.frontends.document.values import Document
+from phantomdb.query.values import Type
 
 ID = "_id"
 _FIRST_ID = "_id as first seen"  # a field of a group while its _id is a sort key

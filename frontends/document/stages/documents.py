@@ -7,7 +7,6 @@ import random
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import CommandNotSupported, FailedToParse
 from phantomdb.frontends.document.expressions.base import fail, is_null
@@ -35,6 +34,7 @@ from phantomdb.frontends.document.stages.base import (
     stage,
 )
 from phantomdb.frontends.document.values import MISSING, Document
+from phantomdb.query._ext.rows.spilling.spool import spooled
 
 # -------------------------------------------------------------------- one document at a time
 

@@ -7,7 +7,6 @@ import itertools
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import FailedToParse
 from phantomdb.frontends.document.expressions.base import fail, is_null
@@ -20,6 +19,7 @@ from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.stages.base import Context, Stage, compile_pipeline, stage
 from phantomdb.frontends.document.stages.windows import Rows, partitions, set_window_fields_stage
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
+from phantomdb.query._ext.rows.spilling.spool import spooled
 
 _DOCUMENTS_MAX = 500_000  # that $densify may add, as in MongoDB
 

@@ -7,10 +7,6 @@ from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain
 
-from phantomdb.core._ext.rows.spilling.holding import size_of
-from phantomdb.core._ext.rows.spilling.keyed import KeyCounts, KeyedSpool
-from phantomdb.core._ext.rows.spilling.sorter import Sorter
-from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.expressions.accumulator_states import Count, Deviation, First, State, Sum
 from phantomdb.frontends.document.expressions.base import Variables, fail
@@ -19,6 +15,10 @@ from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.stages.accumulators import Accumulator, compile_accumulator
 from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, stage
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
+from phantomdb.query._ext.rows.spilling.holding import size_of
+from phantomdb.query._ext.rows.spilling.keyed import KeyCounts, KeyedSpool
+from phantomdb.query._ext.rows.spilling.sorter import Sorter
+from phantomdb.query._ext.rows.spilling.spool import spooled
 
 GROUP_BYTES = 400  # estimate for a group, and for each of its accumulators
 FREE_BYTES = 1 << 20  # that the groups may take however little the account has left

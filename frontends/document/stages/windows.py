@@ -15,8 +15,6 @@ from typing import Any
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.spilling.sorter import Sorter
-from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import CommandNotSupported, FailedToParse
 from phantomdb.frontends.document.expressions.base import Evaluate, fail, is_null
@@ -30,6 +28,8 @@ from phantomdb.frontends.document.sorting import compile_sort_key, sort_fields
 from phantomdb.frontends.document.stages.accumulators import ACCUMULATORS, compile_accumulator
 from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, stage
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
+from phantomdb.query._ext.rows.spilling.sorter import Sorter
+from phantomdb.query._ext.rows.spilling.spool import spooled
 
 UNBOUNDED, CURRENT = "unbounded", "current"
 _UNIT_MS = {

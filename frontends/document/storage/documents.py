@@ -18,22 +18,9 @@ from typing import TYPE_CHECKING
 from bson import ObjectId
 from msgspec import Struct
 
-from phantomdb.core._ext.rows import index_search
-from phantomdb.core._ext.rows.documents.matcher import Matcher
-from phantomdb.core._ext.rows.documents.rows import COUNT, ROWS
-from phantomdb.core._ext.rows.documents.scan import DocumentScan
-from phantomdb.core._ext.rows.row_changes import require_unchanged
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import IntegrityViolation, RowNotWanted, UniqueViolation
-from phantomdb.core.indexes.keys import Row
 from phantomdb.core.support.clock import utc_now
-from phantomdb.core.tables.capped import CappedLog
-from phantomdb.core.tables.collections import SHARD_KEY, with_old_times
-from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.core.tables.statement import RowStatement
-from phantomdb.core.tables.writer import TableWriter
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, ConstraintFailure, DuplicateKey, ShardKeyNotFound
 from phantomdb.frontends.document.expressions.base import CHECK
@@ -46,15 +33,28 @@ from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.storage.sizes import bson_size, check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
 from phantomdb.frontends.document.values import Document
+from phantomdb.query._ext.rows import index_search
+from phantomdb.query._ext.rows.documents.matcher import Matcher
+from phantomdb.query._ext.rows.documents.rows import COUNT, ROWS
+from phantomdb.query._ext.rows.documents.scan import DocumentScan
+from phantomdb.query._ext.rows.row_changes import require_unchanged
+from phantomdb.query.catalog.keys import ROWS_PREFIX
+from phantomdb.query.errors import IntegrityViolation, RowNotWanted, UniqueViolation
+from phantomdb.query.indexes.keys import Row
+from phantomdb.query.tables.capped import CappedLog
+from phantomdb.query.tables.collections import SHARD_KEY, with_old_times
+from phantomdb.query.tables.rows import RowTransaction
+from phantomdb.query.tables.statement import RowStatement
+from phantomdb.query.tables.writer import TableWriter
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.documents.writer import DocumentWriter
-    from phantomdb.core._ext.rows.index_search import EntryReader
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.catalog.objects import Index
-    from phantomdb.core.frontends.documents import Hint
-    from phantomdb.core.query.engine import QueryEngine
     from phantomdb.frontends.document.search.text import TextSearch
+    from phantomdb.query._ext.rows.documents.writer import DocumentWriter
+    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query.catalog.objects import Index
+    from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.plugins.documents import Hint
 
 FIRST_BATCH = 20  # documents read at once: few at first, then more
 MOST_BATCH = 1000

@@ -1,4 +1,4 @@
-"""The documents of a table in which rules limit the session's role (core/access/rows.py).
+"""The documents of a table in which rules limit the session's role (query/access/rows.py).
 
 A hidden row is no document, and a hidden column no field. The policies are tested before the filter, which may fail or
 take long. A call that would scan everything asks the planner for the visible rows, so an index serves the policy.
@@ -9,24 +9,24 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
-from phantomdb.core.access.rights import denied
-from phantomdb.core.access.rows import GuardedRows, hide_values
-from phantomdb.core.catalog.dependencies import index_columns_of
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans import plan
-from phantomdb.core.values import BYTES
 from phantomdb.frontends.document.filters.compiler import Filter
 from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
+from phantomdb.query.access.rights import denied
+from phantomdb.query.access.rows import GuardedRows, hide_values
+from phantomdb.query.catalog.dependencies import index_columns_of
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans import plan
+from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.index_search import EntryReader
-    from phantomdb.core.catalog.objects import Index
-    from phantomdb.core.frontends.documents import Hint
-    from phantomdb.core.indexes.keys import Row
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.values import Document
+    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query.catalog.objects import Index
+    from phantomdb.query.indexes.keys import Row
+    from phantomdb.query.plugins.documents import Hint
+    from phantomdb.query.sessions.session import Session
 
 _ONLY_WRITE = ("$set", "$setOnInsert", "$currentDate")  # the operators that do not read what they replace
 

@@ -11,11 +11,6 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.large_values.reading import stored_size
-from phantomdb.core.access.rights import denied
-from phantomdb.core.catalog.objects import IndexState
-from phantomdb.core.query.planning.counts import counted
-from phantomdb.core.tables.capped import CappedLog
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.filters.compiler import compile_filter
@@ -23,14 +18,19 @@ from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.opening import documents_of
 from phantomdb.frontends.document.storage.sizes import bson_size
 from phantomdb.frontends.document.storage.tables import document_table
+from phantomdb.query._ext.rows.large_values.reading import stored_size
+from phantomdb.query.access.rights import denied
+from phantomdb.query.catalog.objects import IndexState
+from phantomdb.query.planning.counts import counted
+from phantomdb.query.tables.capped import CappedLog
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.indexes.keys import Row
-    from phantomdb.core.indexes.layout import IndexLayout as EntryLayout
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.document.values import Document
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.indexes.keys import Row
+    from phantomdb.query.indexes.layout import IndexLayout as EntryLayout
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 MEASURED_ROWS = 100_000
 SAMPLE_RUNS, RUN_ROWS = 200, 10  # neighbours, so that a pattern which repeats is not met at the same place each time

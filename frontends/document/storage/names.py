@@ -6,20 +6,20 @@ from typing import TYPE_CHECKING
 
 from pymongo.errors import InvalidName
 
-from phantomdb.core.catalog.constraints import rename_index
-from phantomdb.core.catalog.definition import collection, create_table
-from phantomdb.core.catalog.kinds.renaming import rename_object
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, PipelineView, Table
-from phantomdb.core.errors.statements import UndefinedSchema, WrongObjectType
-from phantomdb.core.roles import Role
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView
 from phantomdb.frontends.document.indexes.names import stored_name
 from phantomdb.frontends.document.values import Document, decode_value
+from phantomdb.query.catalog.constraints import rename_index
+from phantomdb.query.catalog.definition import collection, create_table
+from phantomdb.query.catalog.kinds.renaming import rename_object
+from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, PipelineView, Table
+from phantomdb.query.errors import UndefinedSchema, WrongObjectType
+from phantomdb.query.roles import Role
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 
 def schemas(session: Session, catalog: Catalog) -> list[int]:

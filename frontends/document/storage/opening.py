@@ -8,10 +8,10 @@ from phantomdb.frontends.document.storage.documents import Documents, PlainDocum
 from phantomdb.frontends.document.storage.tables import document_table
 
 if TYPE_CHECKING:
-    from phantomdb.core.access.rows import GuardedRows
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.access.rows import GuardedRows
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 
 def documents_of(session: Session, rows: RowTransaction, table: Table) -> Documents:

@@ -16,8 +16,8 @@ import bson
 from bson.binary import UuidRepresentation
 from bson.codec_options import CodecOptions, TypeRegistry
 
-from phantomdb.core.support.budgets import require_room_to_encode
 from phantomdb.frontends.document.errors import DocumentTooLarge
+from phantomdb.query.support.budgets import require_room_to_encode
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document

@@ -23,27 +23,8 @@ from bson import MinKey, ObjectId, Regex
 from bson.json_util import loads
 from msgspec.structs import replace
 
-from phantomdb.core._ext.values.document import decode as decode_document
-from phantomdb.core._ext.values.document import encode as encode_document
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Index, IndexState, Table
-from phantomdb.core.catalog.references import path_of
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.indexes.documents import tree_in
-from phantomdb.core.indexes.formats import is_outdated
-from phantomdb.core.indexes.keys import ByteRange, OrderedKeys, Row
-from phantomdb.core.query.engine import QueryEngine
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.tables.class_ranges import class_range, denied_ranges
-from phantomdb.core.tables.collections import is_exact_in_keys, with_old_times
-from phantomdb.core.tables.layout import TableLayout
-from phantomdb.core.tables.rows import DEFAULT, HIDDEN
-from phantomdb.core.values import ANY, JSON, JSON_NULL, Kind, Type, Value
-from phantomdb.core.values.casts import caster
-from phantomdb.core.values.coercion import Context as CastContext
-from phantomdb.core.values.coercion import can_cast
-from phantomdb.core.values.dynamic_types import type_of
-from phantomdb.core.values.json_text import store_in_order as json_of_document
-from phantomdb.core.values.outputs import document_rows
+from phantomdb.core._ext.codec.document import decode as decode_document
+from phantomdb.core._ext.codec.document import encode as encode_document
 from phantomdb.frontends.document import datetimes, values
 from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.column_order import TypedText, has_own_order
@@ -56,6 +37,25 @@ from phantomdb.frontends.document.indexes.labels import label_of
 from phantomdb.frontends.document.indexes.names import ID_INDEX, shown_name
 from phantomdb.frontends.document.indexes.partial import has_all
 from phantomdb.frontends.document.values import MISSING, Document
+from phantomdb.query.catalog.objects import FLEXIBLE_KEY, Index, IndexState, Table
+from phantomdb.query.catalog.references import path_of
+from phantomdb.query.engine import QueryEngine
+from phantomdb.query.errors import QueryError
+from phantomdb.query.indexes.documents import tree_in
+from phantomdb.query.indexes.formats import is_outdated
+from phantomdb.query.indexes.keys import ByteRange, OrderedKeys, Row
+from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.tables.class_ranges import class_range, denied_ranges
+from phantomdb.query.tables.collections import is_exact_in_keys, with_old_times
+from phantomdb.query.tables.layout import TableLayout
+from phantomdb.query.tables.rows import DEFAULT, HIDDEN
+from phantomdb.query.values import ANY, JSON, JSON_NULL, Kind, Type, Value
+from phantomdb.query.values.casts import caster
+from phantomdb.query.values.coercion import Context as CastContext
+from phantomdb.query.values.coercion import can_cast
+from phantomdb.query.values.dynamic_types import type_of
+from phantomdb.query.values.json_text import store_in_order as json_of_document
+from phantomdb.query.values.outputs import document_rows
 
 CACHED_SHAPES = 200  # of filters, with the access paths that access.py has chosen for them
 DECIMAL_DIGITS = 34  # of a Decimal128
@@ -565,8 +565,8 @@ def _assigned(name: str, value: object, target: Type) -> Any:
         element = target.element
         return [None if item is None else _assigned(name, item, element) for item in value]
     if target.list_type is not None:
-        from phantomdb.core.types.vectors.data_types import Vector
-        from phantomdb.core.types.vectors.documents import vector_of
+        from phantomdb.query.types.vectors.data_types import Vector
+        from phantomdb.query.types.vectors.documents import vector_of
 
         if (vector := vector_of(value)) is not None:
             return caster(target.list_type, target, False)(Vector.values.numbers(vector))

@@ -6,11 +6,11 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from phantomdb.core.values import Type
 from phantomdb.frontends.document.column_order import below, equated, ordered, refusal, within
 from phantomdb.frontends.document.filters.columns import ColumnOperands, same_or
 from phantomdb.frontends.document.stages.base import Pipeline
 from phantomdb.frontends.document.stages.column_types import in_column_types
+from phantomdb.query.values import Type
 
 Update = Mapping[str, Any] | Pipeline
 ArrayFilters = Sequence[Mapping[str, object]] | None

@@ -15,7 +15,6 @@ from typing import Any
 
 from msgspec import Struct
 
-from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.errors import (
@@ -33,6 +32,7 @@ from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
 from phantomdb.frontends.document.paths import ChosenElements, Route, get
 from phantomdb.frontends.document.updates.operators import OPERATORS, Operation, set_
 from phantomdb.frontends.document.values import MISSING, Document, stored
+from phantomdb.query.values.numbers import capped_int
 
 Specification = Mapping[str, Any] | Sequence[Mapping[str, Any]]
 _PIPELINE_STAGES = ("$set", "$addFields", "$unset", "$project", "$replaceRoot", "$replaceWith")

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import bson
 
-from phantomdb.core._ext.rows.row_reader import STALE
-from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS
-from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.document.storage.sizes import OPTIONS
 from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire.messages import MESSAGE, sendable
 from phantomdb.frontends.document.wire.profile import profiles_of
+from phantomdb.query._ext.rows.row_reader import STALE
+from phantomdb.query.fast.parameters import FALLBACK_ERRORS
+from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.collection import Collection

@@ -14,8 +14,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CorruptionError, NotLeader, PhantomError
-from phantomdb.core.roles import Role
-from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.frontends.document.errors import DocumentTooLarge
 from phantomdb.frontends.document.pipelines import writes
 from phantomdb.frontends.document.storage.sizes import limited_sizes
@@ -28,11 +26,13 @@ from phantomdb.frontends.document.wire.context import Context
 from phantomdb.frontends.document.wire.failures import AuthenticationFailed, CommandNotFound, failure
 from phantomdb.frontends.document.wire.messages import Request, answer, answer_to_head, has_message, heartbeat, requests
 from phantomdb.frontends.document.wire.shared import Shared
+from phantomdb.query.roles import Role
+from phantomdb.query.support.cancellation import Cancellation
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.wire.node import Node
     from phantomdb.frontends.document.wire.sessions import ClientSession
+    from phantomdb.query.sessions.session import Session
 
 Run = Callable[[Context, Command], Document]
 _COMMANDS: dict[str, Run] = {

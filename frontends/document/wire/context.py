@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.definition import create_database
-from phantomdb.core.roles import Role
-from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.document.calls.runner import without_receipt
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.wire.cursors import FIRST_BATCH, Cursors, OpenCursor, batch_answer
+from phantomdb.query.catalog.definition import create_database
+from phantomdb.query.roles import Role
+from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.wire.command import Command
+    from phantomdb.query.sessions.session import Session
 
 COLLECTIONS_MAX = 1000  # that a context caches
 

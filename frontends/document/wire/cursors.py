@@ -10,17 +10,17 @@ from typing import TYPE_CHECKING
 
 from bson import Int64
 
-from phantomdb.core.memory.account import Room
 from phantomdb.frontends.document.tailing import AWAIT_S, Tail
 from phantomdb.frontends.document.wire.failures import CursorNotFound
 from phantomdb.frontends.document.wire.messages import sendable, with_array
+from phantomdb.query.memory.account import Room
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
-    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.watching import ChangeStream
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.support.cancellation import Cancellation
 
 IDLE_S = 600.0  # after which an idle cursor is closed, as in MongoDB
 LOOK_S = 0.25  # between two looks of a waiting change stream whether its node still leads

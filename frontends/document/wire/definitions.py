@@ -6,8 +6,6 @@ from typing import TYPE_CHECKING
 
 from pymongo.operations import IndexModel
 
-from phantomdb.core.catalog.kinds.dropping import drop_objects
-from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.document import sharding
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
 from phantomdb.frontends.document.filters.compiler import compile_filter
@@ -15,6 +13,8 @@ from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.names import schemas
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
+from phantomdb.query.catalog.kinds.dropping import drop_objects
+from phantomdb.query.tables.rows import RowTransaction
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document

@@ -8,8 +8,8 @@ from bson.errors import BSONError
 from pymongo.errors import BulkWriteError, OperationFailure, PyMongoError
 
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, FeedLost, LimitExceeded, NotLeader, RetryableConflict
-from phantomdb.core.errors.statements import InsufficientPrivilege, StatementCancelled, StatementTimeout
 from phantomdb.frontends.document.errors import DocumentError
+from phantomdb.query.errors import InsufficientPrivilege, StatementCancelled, StatementTimeout
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document

@@ -6,11 +6,11 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.wire.command import Command, Subject
     from phantomdb.frontends.document.wire.messages import Request
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.support.cancellation import Cancellation
 
 
 class Topology(NamedTuple):

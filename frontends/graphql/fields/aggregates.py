@@ -27,10 +27,6 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.core._ext.wire.json_writer import ConvertedShape
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import outputs
-from phantomdb.core.values import INT, Kind
 from phantomdb.frontends.graphql.fields.basic import rows_of
 from phantomdb.frontends.graphql.planning.calls import Origin
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -47,6 +43,10 @@ from phantomdb.frontends.graphql.planning.groups import Groups
 from phantomdb.frontends.graphql.schema.aggregate_functions import FUNCTIONS, result_types, type_kind
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import SEARCH, Attribute, Entity
+from phantomdb.query._ext.wire.json_writer import ConvertedShape
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import outputs
+from phantomdb.query.values import INT, Kind
 
 _PARTS = "YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE"
 _BY = GraphQLArgument(

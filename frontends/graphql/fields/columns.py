@@ -7,14 +7,14 @@ from typing import Any
 
 from graphql import GraphQLError
 
-from phantomdb.core._ext.values.objects import unchanged
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
-from phantomdb.core.errors.statements import InsufficientPrivilege, QueryError
-from phantomdb.core.tables.rows import DEFAULT
+from phantomdb.core._ext.codec.objects import unchanged
 from phantomdb.frontends.graphql.planning.compiler import Arguments
 from phantomdb.frontends.graphql.planning.records import storing
 from phantomdb.frontends.graphql.schema.comments import READ
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
+from phantomdb.query.catalog.objects import FLEXIBLE_KEY, Table
+from phantomdb.query.errors import InsufficientPrivilege, QueryError
+from phantomdb.query.tables.rows import DEFAULT
 
 Row = tuple[Any, ...]
 Values = dict[tuple[int, tuple[str, ...]], Any]  # by column and path of the field in it

@@ -14,15 +14,15 @@ from typing import Any
 
 from graphql import GraphQLError
 
-from phantomdb.core.functions.registry import resolve
-from phantomdb.core.values import BIGINT, JSON, JSON_NULL, Type
-from phantomdb.core.values.casts import caster
 from phantomdb.frontends.graphql.planning.compiler import Arguments
 from phantomdb.frontends.graphql.planning.records import stored_value
 from phantomdb.frontends.graphql.planning.slots import type_of
 from phantomdb.frontends.graphql.schema.inputs import COMBINATIONS
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE
+from phantomdb.query.functions.registry import resolve
+from phantomdb.query.values import BIGINT, JSON, JSON_NULL, Type
+from phantomdb.query.values.casts import caster
 
 _CHANGES = "set", *COMBINATIONS
 

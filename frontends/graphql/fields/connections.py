@@ -29,21 +29,6 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core._ext.wire import json_writer
-from phantomdb.core._ext.wire.json_writer import (
-    ConstantShape,
-    ConvertedShape,
-    JsonShape,
-    ListShape,
-    ObjectShape,
-    ValueShape,
-)
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.plans import plan
-from phantomdb.core.values import BIGINT, BOOL, Kind, Type
-from phantomdb.core.values.casts import to_text
-from phantomdb.core.values.coercion import common_type
 from phantomdb.frontends.graphql.fields.basic import order_of, rows_of
 from phantomdb.frontends.graphql.library import scalar_type
 from phantomdb.frontends.graphql.planning.calls import Origin
@@ -61,6 +46,21 @@ from phantomdb.frontends.graphql.planning.searches import FusedSource
 from phantomdb.frontends.graphql.planning.slots import PackedValues, pack, unpack
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Entity
+from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query._ext.wire import json_writer
+from phantomdb.query._ext.wire.json_writer import (
+    ConstantShape,
+    ConvertedShape,
+    JsonShape,
+    ListShape,
+    ObjectShape,
+    ValueShape,
+)
+from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.plans import plan
+from phantomdb.query.values import BIGINT, BOOL, Kind, Type
+from phantomdb.query.values.casts import to_text
+from phantomdb.query.values.coercion import common_type
 
 DEFAULT_PAGE_ROWS = 100  # without `first` and `last`
 PAGE_ARGUMENTS = ("first", "last")  # numbers on which a plan depends

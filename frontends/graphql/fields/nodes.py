@@ -20,9 +20,6 @@ from graphql import (
     GraphQLNonNull,
 )
 
-from phantomdb.core._ext.wire import json_writer
-from phantomdb.core._ext.wire.json_writer import ValueShape
-from phantomdb.core.plans import plan
 from phantomdb.frontends.graphql.fields.basic import row_field
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
@@ -38,6 +35,9 @@ from phantomdb.frontends.graphql.planning.compiler import (
 from phantomdb.frontends.graphql.planning.conditions import has_key
 from phantomdb.frontends.graphql.planning.slots import PackedValues, node_id, pack
 from phantomdb.frontends.graphql.schema.model import NODE_ID
+from phantomdb.query._ext.wire import json_writer
+from phantomdb.query._ext.wire.json_writer import ValueShape
+from phantomdb.query.plans import plan
 
 
 class NodeIdField(SchemaField):

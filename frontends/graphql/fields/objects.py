@@ -16,8 +16,6 @@ from typing import Any
 from graphql import FieldNode, GraphQLError, GraphQLField, GraphQLObjectType
 from msgspec import Struct
 
-from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape
-from phantomdb.core.values import JSON_NULL
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
@@ -30,6 +28,8 @@ from phantomdb.frontends.graphql.planning.compiler import (
 )
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE, loose_shape_of, output_type
+from phantomdb.query._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape
+from phantomdb.query.values import JSON_NULL
 
 
 def object_field(entity: Entity, item: Attribute) -> GraphQLField:

@@ -7,8 +7,6 @@ from collections.abc import Sequence
 from graphql import FieldNode, GraphQLField, GraphQLList, GraphQLNonNull, GraphQLOutputType
 from msgspec import Struct
 
-from phantomdb.core._ext.wire.json_writer import ConvertedShape, ListShape
-from phantomdb.core.plans import plan
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
@@ -21,6 +19,8 @@ from phantomdb.frontends.graphql.planning.compiler import (
 from phantomdb.frontends.graphql.planning.records import ElementsSource, FieldsSource
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
+from phantomdb.query._ext.wire.json_writer import ConvertedShape, ListShape
+from phantomdb.query.plans import plan
 
 
 def record_field(schema: SchemaBase, item: Attribute, record: Entity) -> GraphQLField:

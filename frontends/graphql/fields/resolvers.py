@@ -26,11 +26,6 @@ from graphql import FieldNode, GraphQLArgument, GraphQLError, GraphQLField
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape
-from phantomdb.core.python_functions.context import Context, call_with_context
-from phantomdb.core.python_functions.results import require_finished
-from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role, role_named
-from phantomdb.core.values.outputs import python_rows
 from phantomdb.frontends.graphql.coercion import ArgumentsReader, arguments_reader
 from phantomdb.frontends.graphql.library import argument
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -50,11 +45,16 @@ from phantomdb.frontends.graphql.python.rows import RowOf, entity_named
 from phantomdb.frontends.graphql.schema.additions import warn_once
 from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.names import field_name
+from phantomdb.query._ext.wire.json_writer import ConvertedShape, JsonShape
+from phantomdb.query.python_functions.context import Context, call_with_context
+from phantomdb.query.python_functions.results import require_finished
+from phantomdb.query.roles import BUILT_IN, OWNER, AnyRole, Role, role_named
+from phantomdb.query.values.outputs import python_rows
 
 if TYPE_CHECKING:
-    from phantomdb.core.access.rights import Rights
-    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.frontends.graphql.schema.base import SchemaBase
+    from phantomdb.query.access.rights import Rights
+    from phantomdb.query.catalog.catalog import Catalog
 
 Function = Callable[..., object]
 RUN: ContextVar[Run] = ContextVar("run")  # for computed fields, which are called while the response is written

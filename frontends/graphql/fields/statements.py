@@ -14,16 +14,6 @@ from collections.abc import Mapping, Sequence
 from graphql import FieldNode
 from msgspec import Struct
 
-from phantomdb.core._ext.wire.json_writer import JsonShape
-from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.errors.statements import NumericValueOutOfRange
-from phantomdb.core.frontends.services import service
-from phantomdb.core.functions.text.quoting import quote_ident
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.result import Result
-from phantomdb.core.values import Composite, composed
-from phantomdb.core.values.casts import record_of
 from phantomdb.frontends.graphql.coercion import ArgumentsReader
 from phantomdb.frontends.graphql.fields.basic import where
 from phantomdb.frontends.graphql.fields.columns import columns_of, name_column
@@ -37,6 +27,16 @@ from phantomdb.frontends.graphql.planning.records import stored_value
 from phantomdb.frontends.graphql.planning.slots import with_slots
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
+from phantomdb.query._ext.wire.json_writer import JsonShape
+from phantomdb.query.catalog.objects import Table, View
+from phantomdb.query.errors import NumericValueOutOfRange
+from phantomdb.query.functions.text.quoting import quote_ident
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plugins.services import service
+from phantomdb.query.result import Result
+from phantomdb.query.values import Composite, composed
+from phantomdb.query.values.casts import record_of
 
 _ASSIGNED = {"inc": "{0} + {1}", "merge": "coalesce({0}::jsonb || {1}::jsonb, {1}::jsonb)", "append": "{0} || {1}"}
 

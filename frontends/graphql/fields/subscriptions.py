@@ -7,7 +7,7 @@
       _changes(tables: [String!], since: BigInt, ...): Changes!     every commit after a token, in order
     }
 
-The first two kinds are live queries (core/query/live) with the same plans as queries; _changes is the stream of
+The first two kinds are live queries (query/live) with the same plans as queries; _changes is the stream of
 live/hub.py. One that calls an App's code with a context is compiled as a query, and is a LiveCall.
 """
 
@@ -32,23 +32,6 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.core._ext.wire import json_writer
-from phantomdb.core._ext.wire.json_writer import (
-    ConstantShape,
-    ConvertedShape,
-    JsonShape,
-    ListShape,
-    ObjectShape,
-    ValueShape,
-)
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.plans import plan
-from phantomdb.core.query.live.hub import ChangeStream
-from phantomdb.core.query.live.queries import LiveUpdate
-from phantomdb.core.tables.rows import HIDDEN
-from phantomdb.core.values import BIGINT, JSON
-from phantomdb.core.values.outputs import stored_rows
 from phantomdb.frontends.graphql.fields.basic import rows_of, select_rows
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS
 from phantomdb.frontends.graphql.planning.calls import Origin
@@ -67,10 +50,27 @@ from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.comments import READ, tags_of
 from phantomdb.frontends.graphql.schema.model import Entity, column_names
 from phantomdb.frontends.graphql.schema.scalars import scalar_of, shape_in_json
+from phantomdb.query._ext.wire import json_writer
+from phantomdb.query._ext.wire.json_writer import (
+    ConstantShape,
+    ConvertedShape,
+    JsonShape,
+    ListShape,
+    ObjectShape,
+    ValueShape,
+)
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.live.hub import ChangeStream
+from phantomdb.query.live.queries import LiveUpdate
+from phantomdb.query.plans import plan
+from phantomdb.query.tables.rows import HIDDEN
+from phantomdb.query.values import BIGINT, JSON
+from phantomdb.query.values.outputs import stored_rows
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.sessions.session import Session
 
 _TOKEN, _JSON = scalar_of(BIGINT), scalar_of(JSON)
 _NUMBER, _TEXT = ValueShape(json_writer.INTEGER), ValueShape(json_writer.TEXT)

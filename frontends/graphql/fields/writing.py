@@ -21,10 +21,6 @@ from typing import Any
 
 from graphql import GraphQLError
 
-from phantomdb.core.errors.statements import InsufficientPrivilege, QueryError, RowNotWanted
-from phantomdb.core.plans import plan
-from phantomdb.core.tables.statement import RowStatement
-from phantomdb.core.values import Type
 from phantomdb.frontends.graphql.fields.basic import has_related, require_conditions, where
 from phantomdb.frontends.graphql.fields.columns import Row, Values, columns_of, name_column
 from phantomdb.frontends.graphql.fields.combinations import changes_of, combinations_of, combined
@@ -36,6 +32,10 @@ from phantomdb.frontends.graphql.planning.slots import type_of, with_slots
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.inputs import UPSERT_BY, takes_upsert_by
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Junction, Relation
+from phantomdb.query.errors import InsufficientPrivilege, QueryError, RowNotWanted
+from phantomdb.query.plans import plan
+from phantomdb.query.tables.statement import RowStatement
+from phantomdb.query.values import Type
 
 Written = list[tuple[bytes, Row]]  # (row key, row)
 

@@ -6,14 +6,14 @@ from collections.abc import Sequence
 
 from graphql import GraphQLError
 
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.catalog.signatures import leading_arguments
-from phantomdb.core.plans import plan
-from phantomdb.core.values import BIGINT, BOOL, Type, array, composed, row
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource
 from phantomdb.frontends.graphql.planning.records import planned_value
 from phantomdb.frontends.graphql.schema.model import Entity, Relation
 from phantomdb.frontends.graphql.schema.routines import Routine
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.catalog.signatures import leading_arguments
+from phantomdb.query.plans import plan
+from phantomdb.query.values import BIGINT, BOOL, Type, array, composed, row
 
 Origin = Relation | Routine | None  # of the rows of a field: a relation, a function, or the whole table
 

@@ -47,23 +47,23 @@ from graphql import (
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table, View
-from phantomdb.core.frontends.services import service
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.rewrite import outputs, renumbered, transform
-from phantomdb.core.query.planning.known_fields import column_type
-from phantomdb.core.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
 from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
 from phantomdb.frontends.graphql.limits import READ_FEWER, Meter
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import DOCUMENT, Attribute, Entity, Relation
+from phantomdb.query._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
+from phantomdb.query.catalog.objects import FLEXIBLE_KEY, Table, View
+from phantomdb.query.planning.known_fields import column_type
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.rewrite import outputs, renumbered, transform
+from phantomdb.query.plugins.services import service
+from phantomdb.query.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 SCHEMA_FIELD = "phantomdb"  # in the extensions of each field of the schema
 WHOLE_ROW = -1  # in place of the index of a column: the row itself
@@ -219,7 +219,7 @@ class RowSource:
             return plan.ViewScan(relation.id, shown, self.compiler.as_of)
         schema, query = self.compiler.schema, relation.query_to_run()
         if schema.catalog.has_roles:
-            from phantomdb.core.access.guard import guard_for_views, is_of_roles
+            from phantomdb.query.access.guard import guard_for_views, is_of_roles
 
             if is_of_roles(relation):
                 query = guard_for_views(schema.catalog, schema.rights.role).query_of(relation)

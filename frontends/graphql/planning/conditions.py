@@ -20,12 +20,12 @@ from graphql import GraphQLError
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.functions.documents.comparisons import is_only_text
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import ANY, BOOL, DOUBLE, JSON, JSON_TEXT, REAL, TEXT, Kind, Type, array, with_documents
 from phantomdb.frontends.graphql.schema.model import Attribute
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
+from phantomdb.query.functions.documents.comparisons import is_only_text
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.values import ANY, BOOL, DOUBLE, JSON, JSON_TEXT, REAL, TEXT, Kind, Type, array, with_documents
 
 MANY_ITEMS = 50  # from this length on a list is one value of the plan, as a variable's list is
 

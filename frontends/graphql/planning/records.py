@@ -8,16 +8,16 @@ from typing import Any, TypeVar
 
 from graphql import GraphQLError
 
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import BIGINT, BOOL, JSON_TEXT, TEXT, Type, record
-from phantomdb.core.values.casts import caster, record_of, to_text
-from phantomdb.core.values.json_text import store_in_order as json_of_document
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.frontends.graphql.schema.records import type_of_record
 from phantomdb.frontends.graphql.schema.scalars import input_type
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.values import BIGINT, BOOL, JSON_TEXT, TEXT, Type, record
+from phantomdb.query.values.casts import caster, record_of, to_text
+from phantomdb.query.values.json_text import store_in_order as json_of_document
 
 T = TypeVar("T")
 _RANGE_FIELDS = "lower", "upper", "lower_inc", "upper_inc", "isempty"  # SQL's functions for the columns of a range

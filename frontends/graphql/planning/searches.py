@@ -15,16 +15,16 @@ from typing import NamedTuple
 
 from graphql import GraphQLError
 
-from phantomdb.core.errors.statements import InsufficientPrivilege
-from phantomdb.core.indexes.searchable import BM25, Searchable
-from phantomdb.core.indexes.stems import require_todays_stems
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import columns_of, outputs, transform
-from phantomdb.core.values import BIGINT, BOOL, DOUBLE, TEXT
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.model import NEAR, Entity
 from phantomdb.frontends.graphql.schema.scalars import input_type
+from phantomdb.query.errors import InsufficientPrivilege
+from phantomdb.query.indexes.searchable import BM25, Searchable
+from phantomdb.query.indexes.stems import require_todays_stems
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import columns_of, outputs, transform
+from phantomdb.query.values import BIGINT, BOOL, DOUBLE, TEXT
 
 RANK_OFFSET = 60.0
 # Only ranks up to this one are added up; a row without such a rank is scored by its best one. So the first n rows of

@@ -26,15 +26,15 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.core._ext.values.document import decode as decode_document
-from phantomdb.core._ext.values.document import encode as encode_document
+from phantomdb.core._ext.codec.document import decode as decode_document
+from phantomdb.core._ext.codec.document import encode as encode_document
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.plans.builder import type_of_value
-from phantomdb.core.values import ANY, Type
 from phantomdb.frontends.graphql.planning.conditions import Slot
 from phantomdb.frontends.graphql.schema.enums import Labels
 from phantomdb.frontends.graphql.schema.scalars import ALL_SCALARS
+from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.plans.builder import type_of_value
+from phantomdb.query.values import ANY, Type
 
 _PLAIN_SCALARS = frozenset(scalar.graphql for scalar in ALL_SCALARS)
 

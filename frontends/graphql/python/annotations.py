@@ -20,20 +20,6 @@ from pydantic import AfterValidator, AwareDatetime, BaseModel, Field, JsonValue,
 from pydantic.fields import FieldInfo
 from pydantic_core import PydanticUndefined
 
-from phantomdb.core import values as v
-from phantomdb.core.errors.statements import InvalidDefinition
-from phantomdb.core.python_functions.annotations import type_named
-from phantomdb.core.python_functions.special_types import plain_annotation
-from phantomdb.core.python_functions.unset import UNSET, Unset
-from phantomdb.core.python_functions.validation import (
-    Validator,
-    field_of,
-    fields_of,
-    hints_of,
-    is_model,
-)
-from phantomdb.core.query.result.table_rows import TableRow
-from phantomdb.core.values import Type
 from phantomdb.frontends.graphql.python.rows import RowOf, qualified
 from phantomdb.frontends.graphql.python.types import (
     Checked,
@@ -50,6 +36,20 @@ from phantomdb.frontends.graphql.python.types import (
 )
 from phantomdb.frontends.graphql.python.unions import OneOf
 from phantomdb.frontends.graphql.schema.names import field_name, type_name
+from phantomdb.query import values as v
+from phantomdb.query.errors import InvalidDefinition
+from phantomdb.query.python_functions.annotations import type_named
+from phantomdb.query.python_functions.special_types import plain_annotation
+from phantomdb.query.python_functions.unset import UNSET, Unset
+from phantomdb.query.python_functions.validation import (
+    Validator,
+    field_of,
+    fields_of,
+    hints_of,
+    is_model,
+)
+from phantomdb.query.result.table_rows import TableRow
+from phantomdb.query.values import Type
 
 _ANY = Any, object, JsonValue
 _SCALARS: list[tuple[object, Type]] = [

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, NamedTuple
 from graphql import GraphQLError
 from msgspec import Struct
 
-from phantomdb.core.python_functions.results import Problem, Unfit, unshared
-from phantomdb.core.values import JSON_NULL
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT
 from phantomdb.frontends.graphql.python.types import ListOf, Member, Omittable, PythonType, Record, without_null
 from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE
+from phantomdb.query.python_functions.results import Problem, Unfit, unshared
+from phantomdb.query.values import JSON_NULL
 
 if TYPE_CHECKING:
-    from phantomdb.core.python_functions.validation import Validator
+    from phantomdb.query.python_functions.validation import Validator
 
 _NOT_UNSET = "is-instance[Unset]"  # in the path of the problem that a value which was sent is not UNSET either
 

@@ -10,12 +10,6 @@ from collections.abc import Mapping, Sequence
 
 from graphql import FieldNode, GraphQLNullableType
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
-from phantomdb.core.query.result.table_rows import TableRow
-from phantomdb.core.values import Type
-from phantomdb.core.values.casts import caster
-from phantomdb.core.values.parameters import own_value
 from phantomdb.frontends.graphql.fields.basic import key_test
 from phantomdb.frontends.graphql.planning.compiler import Compiler, RowSource, Run, Selection
 from phantomdb.frontends.graphql.planning.conditions import Slot
@@ -24,6 +18,12 @@ from phantomdb.frontends.graphql.python.types import Output, PythonType, mismatc
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA
+from phantomdb.query.result.table_rows import TableRow
+from phantomdb.query.values import Type
+from phantomdb.query.values.casts import caster
+from phantomdb.query.values.parameters import own_value
 
 
 def qualified(name: str) -> str:

@@ -8,16 +8,16 @@ from enum import Enum
 from graphql import GRAPHQL_MAX_INT, GraphQLError, Undefined, coerce_input_value
 from pydantic.fields import FieldInfo
 
-from phantomdb.core.errors.statements import InvalidDefinition
-from phantomdb.core.python_functions.context import Context
-from phantomdb.core.python_functions.results import Unfit, is_lazy
-from phantomdb.core.python_functions.validation import Validator, field_of, hints_of
 from phantomdb.frontends.graphql.fields.resolvers import ROOTS, Function, Resolver
 from phantomdb.frontends.graphql.python import types
 from phantomdb.frontends.graphql.python.annotations import Annotations, add_member
 from phantomdb.frontends.graphql.python.inputs import Argument, Column
 from phantomdb.frontends.graphql.schema.names import field_name
 from phantomdb.frontends.graphql.schema.scalars import output_type
+from phantomdb.query.errors import InvalidDefinition
+from phantomdb.query.python_functions.context import Context
+from phantomdb.query.python_functions.results import Unfit, is_lazy
+from phantomdb.query.python_functions.validation import Validator, field_of, hints_of
 
 
 def resolver(owner: str, function: Function, roles: frozenset[str] | None, table: str) -> Resolver:

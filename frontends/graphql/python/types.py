@@ -32,20 +32,20 @@ from graphql import (
     GraphQLString,
 )
 
-from phantomdb.core._ext.wire import json_writer
-from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ListShape, ObjectShape, ValueShape
-from phantomdb.core.errors.statements import InvalidDefinition
-from phantomdb.core.python_functions.results import Unfit, as_timedeltas
-from phantomdb.core.types.ranges.values import Range
-from phantomdb.core.values import Enumeration, Interval, Type
-from phantomdb.core.values.parameters import bound_value
 from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Compiler, Run
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.enums import STANDS_FOR, Labels
 from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE, as_generated, loose_shape_of, output_type
+from phantomdb.query._ext.wire import json_writer
+from phantomdb.query._ext.wire.json_writer import ConstantShape, JsonShape, ListShape, ObjectShape, ValueShape
+from phantomdb.query.errors import InvalidDefinition
+from phantomdb.query.python_functions.results import Unfit, as_timedeltas
+from phantomdb.query.types.ranges.values import Range
+from phantomdb.query.values import Enumeration, Interval, Type
+from phantomdb.query.values.parameters import bound_value
 
 if TYPE_CHECKING:
-    from phantomdb.core.python_functions.validation import Validator
+    from phantomdb.query.python_functions.validation import Validator
 
 NO_TABLE = 0  # the owner of fields and types that belong to no table
 

@@ -17,10 +17,6 @@ from functools import lru_cache
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.catalog.references import Relation as Reference
-from phantomdb.core.query.planning.known_fields import fields_of_collection, known_fields
 from phantomdb.frontends.graphql.schema import model
 from phantomdb.frontends.graphql.schema.comments import Tags, tags_of
 from phantomdb.frontends.graphql.schema.model import (
@@ -37,6 +33,10 @@ from phantomdb.frontends.graphql.schema.model import (
 from phantomdb.frontends.graphql.schema.names import Names, field_name
 from phantomdb.frontends.graphql.schema.records import add_objects
 from phantomdb.frontends.graphql.schema.routines import computed_names
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.catalog.references import Relation as Reference
+from phantomdb.query.planning.known_fields import fields_of_collection, known_fields
 
 _WARNINGS_KEPT = 1000
 log = logging.getLogger("phantomdb.graphql")

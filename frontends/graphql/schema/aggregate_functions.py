@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.functions.registry import resolve
-from phantomdb.core.values import INT, Kind, Type
 from phantomdb.frontends.graphql.planning.conditions import has_class
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
+from phantomdb.query.errors import QueryError
+from phantomdb.query.functions.registry import resolve
+from phantomdb.query.values import INT, Kind, Type
 
 FUNCTIONS = ("countDistinct", "sum", "avg", "min", "max")
 _UNORDERED = (Kind.ANY, Kind.ARRAY, Kind.BOOL)

@@ -10,20 +10,20 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from graphql import GraphQLList, GraphQLNonNull, GraphQLObjectType
 from msgspec import Struct
 
-from phantomdb.core.access.rights import rights_of
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.plans import plan
-from phantomdb.core.roles import AnyRole
-from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.schema.inputs import Inputs
 from phantomdb.frontends.graphql.schema.lazy import LazySchema
 from phantomdb.frontends.graphql.schema.model import Entity, TypeNames
 from phantomdb.frontends.graphql.schema.routines import Routine
+from phantomdb.query.access.rights import rights_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.plans import plan
+from phantomdb.query.roles import AnyRole
+from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.core import context
-    from phantomdb.core.frontends.services import BoundChange
+    from phantomdb.query import context
+    from phantomdb.query.plugins.services import BoundChange
 
 T = TypeVar("T")
 CACHED_SEARCHES = 100  # queries that mutations use to look up rows

@@ -35,11 +35,6 @@ from graphql import (
     specified_directives,
 )
 
-from phantomdb.core.access.rights import rights_of
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
-from phantomdb.core.values import TIMESTAMPTZ
 from phantomdb.frontends.graphql.explain import EXPLAIN
 from phantomdb.frontends.graphql.fields.aggregates import Aggregates
 from phantomdb.frontends.graphql.fields.basic import AttributeField, KeyField, RowField, RowsField, ScoreField
@@ -85,6 +80,11 @@ from phantomdb.frontends.graphql.schema.names import Names, type_name
 from phantomdb.frontends.graphql.schema.rights import entities_of, is_hidden
 from phantomdb.frontends.graphql.schema.routines import Routine, functions_of, routines
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
+from phantomdb.query.access.rights import rights_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
+from phantomdb.query.values import TIMESTAMPTZ
 
 _DATE_TIME = scalar_of(TIMESTAMPTZ).graphql
 _AS_OF = GraphQLArgument(_DATE_TIME, description="Rows as they were at this moment.")

@@ -18,21 +18,21 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.planning.known_fields import (
+from phantomdb.query.catalog.objects import FLEXIBLE_KEY, Table
+from phantomdb.query.planning.known_fields import (
     MAX_FIELDS,
     Field,
     KnownFields,
     fields_of_collection,
     known_fields,
 )
-from phantomdb.core.values import ANY, Type
+from phantomdb.query.values import ANY, Type
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.engine import QueryEngine
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.tables.rows import RowTransaction
 
 MANY_DOCUMENTS = 20  # in a sample with the field: fewer may be exceptions
 

@@ -17,8 +17,8 @@ from graphql import (
     get_named_type,
 )
 
-from phantomdb.core.values import NUMERIC
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
+from phantomdb.query.values import NUMERIC
 
 _DECIMAL = scalar_of(NUMERIC).graphql
 

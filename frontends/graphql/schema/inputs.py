@@ -37,8 +37,6 @@ from graphql import (
     GraphQLString,
 )
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.values import INT, TEXT, Enumeration, Kind, Type
 from phantomdb.frontends.graphql.planning.conditions import AT, PATH_OPERATORS, Operator, operators_of
 from phantomdb.frontends.graphql.schema.aggregate_functions import FUNCTIONS, result_types, type_kind
 from phantomdb.frontends.graphql.schema.enums import STANDS_FOR, Labels, has_names
@@ -58,6 +56,8 @@ from phantomdb.frontends.graphql.schema.names import Names, constant_name, type_
 from phantomdb.frontends.graphql.schema.records import HAS, operators_of_record, type_of_record
 from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.frontends.graphql.schema.scalars import ALL_SCALARS, JSON_SCALAR, output_type, scalar_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.values import INT, TEXT, Enumeration, Kind, Type
 
 # (is it descending, do NULLs come first)
 SORT_ORDER = GraphQLEnumType(

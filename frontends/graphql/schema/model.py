@@ -26,8 +26,11 @@ from typing import Any
 
 from msgspec import Struct, field
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import (
+from phantomdb.frontends.graphql.schema.comments import READ, Tags, tags_of
+from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
+from phantomdb.frontends.graphql.schema.views import references_of_views
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import (
     DEFAULT_SCHEMA,
     FLEXIBLE_FIELDS,
     FLEXIBLE_KEY,
@@ -37,16 +40,13 @@ from phantomdb.core.catalog.objects import (
     Table,
     View,
 )
-from phantomdb.core.catalog.references import Relation as Reference
-from phantomdb.core.catalog.references import all_relations, is_unique, relations_from
-from phantomdb.core.catalog.views import is_updatable, shown_rows
-from phantomdb.core.indexes.searchable import Searchable, searchables
-from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.known_fields import Field, KnownFields, fields_of_collection
-from phantomdb.core.values import ANY, JSON, Composite, Enumeration, Type
-from phantomdb.frontends.graphql.schema.comments import READ, Tags, tags_of
-from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
-from phantomdb.frontends.graphql.schema.views import references_of_views
+from phantomdb.query.catalog.references import Relation as Reference
+from phantomdb.query.catalog.references import all_relations, is_unique, relations_from
+from phantomdb.query.catalog.views import is_updatable, shown_rows
+from phantomdb.query.indexes.searchable import Searchable, searchables
+from phantomdb.query.planning.known_fields import Field, KnownFields, fields_of_collection
+from phantomdb.query.plans import plan
+from phantomdb.query.values import ANY, JSON, Composite, Enumeration, Type
 
 # Types of every schema. The type of a table with such a name ends with an underscore.
 RESERVED_TYPES = frozenset(

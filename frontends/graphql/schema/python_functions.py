@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, FunctionParameter, StoredExpression
-from phantomdb.core.functions.registry import FunctionKind
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.python_functions.registered import PythonFunction, default_of
 from phantomdb.frontends.graphql.schema.base import Audience
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, Function, FunctionParameter, StoredExpression
+from phantomdb.query.functions.registry import FunctionKind
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.python_functions.registered import PythonFunction, default_of
 
 
 def python_functions(catalog: Catalog, audience: Audience) -> Iterator[Function]:

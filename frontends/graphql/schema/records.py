@@ -14,9 +14,6 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.types.ranges.data_types import SpanType
-from phantomdb.core.values import BOOL, Composite, Type
 from phantomdb.frontends.graphql.schema.model import (
     RESERVED_ATTRIBUTES,
     Entity,
@@ -26,6 +23,9 @@ from phantomdb.frontends.graphql.schema.model import (
     full_name,
 )
 from phantomdb.frontends.graphql.schema.names import Names
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.types.ranges.data_types import SpanType
+from phantomdb.query.values import BOOL, Composite, Type
 
 HAS = "has"  # the condition that a range contains an element
 _RANGE_COLUMNS = "lower", "upper", "lower_inclusive", "upper_inclusive", "is_empty"

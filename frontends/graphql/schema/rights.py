@@ -1,7 +1,7 @@
 """The entities of one role: what it is granted in the exposed schemas, under the names that they have for everybody.
 
 This makes the schema, its hints and its errors tell nothing of the rest. It is not what enforces the grants: every plan
-and every write passes the core's checks (core/access). But it is what closes a schema that is not exposed, since the
+and every write passes the core's checks (query/access). But it is what closes a schema that is not exposed, since the
 core lets the role's functions and policies use that schema.
 """
 
@@ -11,11 +11,11 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from phantomdb.core.access.rights import Rights, column_ids, rights_of
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Table, View
 from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Grants, Relation
+from phantomdb.query.access.rights import Rights, column_ids, rights_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Table, View
 
 
 def entities_of(catalog: Catalog, audience: Audience, entities: dict[int, Entity]) -> dict[int, Entity]:

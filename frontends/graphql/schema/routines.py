@@ -13,11 +13,6 @@ from collections.abc import Callable, Iterator, Mapping
 
 from msgspec import Struct
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Function, FunctionParameter
-from phantomdb.core.catalog.signatures import signature_of
-from phantomdb.core.errors.statements import UndefinedObject
-from phantomdb.core.values import VOID, Composite, Type, composed
 from phantomdb.frontends.graphql.schema.comments import READ, Tags, tags_of
 from phantomdb.frontends.graphql.schema.model import (
     DELTAS,
@@ -30,6 +25,11 @@ from phantomdb.frontends.graphql.schema.model import (
 )
 from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled
 from phantomdb.frontends.graphql.schema.records import entity_of_type, record_entity
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Function, FunctionParameter
+from phantomdb.query.catalog.signatures import signature_of
+from phantomdb.query.errors import UndefinedObject
+from phantomdb.query.values import VOID, Composite, Type, composed
 
 # Those of lists. A function's argument of such a name gets an underscore at its end, if it returns a set.
 _LIST_ARGUMENTS = frozenset({"where", "orderBy", "limit", "offset", "having", "first", "last", "after", "before"})

@@ -48,11 +48,12 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.core._ext.wire import json_writer
-from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.types.ranges.values import Multirange, Range
-from phantomdb.core.values import (
+from phantomdb.frontends.graphql.library import scalar_type
+from phantomdb.query._ext.wire import json_writer
+from phantomdb.query._ext.wire.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
+from phantomdb.query.types.ranges.values import Multirange, Range
+from phantomdb.query.values import (
     BIGINT,
     BOOL,
     BYTES,
@@ -75,10 +76,9 @@ from phantomdb.core.values import (
     Type,
     array,
 )
-from phantomdb.core.values.casts import caster
-from phantomdb.core.values.json import read_fraction, write_json
-from phantomdb.core.values.json_outputs import encode_document
-from phantomdb.frontends.graphql.library import scalar_type
+from phantomdb.query.values.casts import caster
+from phantomdb.query.values.json import read_fraction, write_json
+from phantomdb.query.values.json_outputs import encode_document
 
 
 class Scalar(Struct, frozen=True):

@@ -13,14 +13,14 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Place, Table, View
-from phantomdb.core.catalog.references import Relation as Reference
-from phantomdb.core.catalog.references import is_unique
-from phantomdb.core.functions.properties import Operation
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.conditions import conjuncts
-from phantomdb.core.plans.rewrite import outputs, walk
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Place, Table, View
+from phantomdb.query.catalog.references import Relation as Reference
+from phantomdb.query.catalog.references import is_unique
+from phantomdb.query.functions.properties import Operation
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.conditions import conjuncts
+from phantomdb.query.plans.rewrite import outputs, walk
 
 
 class End(NamedTuple):

@@ -12,7 +12,7 @@ from libc.string cimport memcpy
 
 from functools import partial
 
-from phantomdb.core._ext.wire.fields cimport grown, load, store
+from phantomdb.query._ext.wire.fields cimport grown, load, store
 
 from .fast_queries cimport FastQueries, Request
 

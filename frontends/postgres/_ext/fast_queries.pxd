@@ -1,10 +1,10 @@
 # Known statements; see fast_queries.pyx.
 cimport cython
 
-from phantomdb.core._ext.rows.result_fields cimport ResultFields
-from phantomdb.core._ext.text.shapes cimport Shape
-from phantomdb.core._ext.wire.field_reader cimport ValueReader
-from phantomdb.core._ext.wire.field_writer cimport RowWriter
+from phantomdb.query._ext.rows.result_fields cimport ResultFields
+from phantomdb.query._ext.text.shapes cimport Shape
+from phantomdb.query._ext.wire.field_reader cimport ValueReader
+from phantomdb.query._ext.wire.field_writer cimport RowWriter
 
 cdef struct Span:
     const char *data

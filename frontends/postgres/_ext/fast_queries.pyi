@@ -3,13 +3,13 @@
 from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
 
-from phantomdb.core._ext.text.shapes import Shape
-from phantomdb.core._ext.wire.field_reader import ValueReader
-from phantomdb.core._ext.wire.field_writer import RowWriter
-from phantomdb.core.query.result import Result
-from phantomdb.core.query.sessions.session import Session
 from phantomdb.frontends.postgres.portals import Portal
 from phantomdb.frontends.sql.statements import Statements
+from phantomdb.query._ext.text.shapes import Shape
+from phantomdb.query._ext.wire.field_reader import ValueReader
+from phantomdb.query._ext.wire.field_writer import RowWriter
+from phantomdb.query.result import Result
+from phantomdb.query.sessions.session import Session
 
 _Run: TypeAlias = Callable[[Session, Sequence[object]], Result | None]
 

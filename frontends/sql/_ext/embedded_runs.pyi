@@ -2,13 +2,13 @@
 
 from typing import Any
 
-from phantomdb.core._ext.rows.row_expressions import RowExpression
-from phantomdb.core.query.result import Result
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql._ext.frames import FrameFields
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.routines.embedded import Plan
 from phantomdb.frontends.sql.routines.frame import Frame
+from phantomdb.query._ext.rows.row_expressions import RowExpression
+from phantomdb.query.result import Result
+from phantomdb.query.values import Type
 
 class PlanFields:
     """One binding of a statement, for the catalog and the scope that the frame has now."""

@@ -3,14 +3,14 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from phantomdb.core._ext.rows.spilling.spool import Spool
-from phantomdb.core.catalog.objects import Function
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.query.sessions.session import Session
-from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.core.values import Composite, Type
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.routines.frame import Variable
+from phantomdb.query._ext.rows.spilling.spool import Spool
+from phantomdb.query.catalog.objects import Function
+from phantomdb.query.errors import QueryError
+from phantomdb.query.sessions.session import Session
+from phantomdb.query.tables.rows import RowTransaction
+from phantomdb.query.values import Composite, Type
 
 class FrameFields:
     """The base of Frame (routines/frame.py)."""

@@ -3,10 +3,10 @@
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from phantomdb.core.catalog.objects import Function
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.routines.frame import Frame
+from phantomdb.query.catalog.objects import Function
+from phantomdb.query.values import Type
 
 class FunctionRuns:
     """Its subclass has PLACED, _held(), _guard(), _run_on_terms(), _place(), _complete() and _shaped()."""

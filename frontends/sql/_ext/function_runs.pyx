@@ -1,5 +1,5 @@
 """The calls of a function, from its arguments to its result: the base of Entry (routines/run.py)."""
-from phantomdb.core._ext.rows.spilling.spool cimport Spool, new_spool
+from phantomdb.query._ext.rows.spilling.spool cimport Spool, new_spool
 
 from .frames cimport FrameFields
 

@@ -2,8 +2,8 @@
 
 from collections.abc import Sequence
 
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql.parameters import FastKey, Parameters, PassedTypes
+from phantomdb.query.values import Type
 
 class TypedValues(list[object]):
     """Parameters whose types are declared, not told by their classes. Each value has its type, or is None."""

@@ -6,9 +6,9 @@ from cpython.long cimport PyLong_AsLongLongAndOverflow
 
 from collections.abc import Mapping
 
-from phantomdb.core.plans.builder import type_of_value
-from phantomdb.core.values import BIGINT, INT, TEXT
-from phantomdb.core.values.parameters import bound_value
+from phantomdb.query.plans.builder import type_of_value
+from phantomdb.query.values import BIGINT, INT, TEXT
+from phantomdb.query.values.parameters import bound_value
 
 
 class TypedValues(list):

@@ -1,4 +1,4 @@
-"""The statements about roles, grants and policies. core/access has what they mean.
+"""The statements about roles, grants and policies. query/access has what they mean.
 
 roles.py       CREATE, ALTER and DROP ROLE; GRANT of a role; DROP OWNED
 grants.py      GRANT and REVOKE on objects; ALTER DEFAULT PRIVILEGES

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.plans import plan
-from phantomdb.core.values import OBJECT_NAMES, TEXT
+from phantomdb.query.plans import plan
+from phantomdb.query.values import OBJECT_NAMES, TEXT
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.names import Names

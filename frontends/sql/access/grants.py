@@ -6,39 +6,6 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.access.grants import with_default_grants, with_grants_on
-from phantomdb.core.access.privileges import PRIVILEGES, class_of
-from phantomdb.core.access.revocations import require_revoked, require_revoked_by_default
-from phantomdb.core.access.rights import column_ids, denied, grants_of, memberships, rights_of
-from phantomdb.core.access.roles import ADMINS
-from phantomdb.core.access.usages import LANGUAGES, language_usage, type_usage
-from phantomdb.core.catalog.extensions import extensions_with_function
-from phantomdb.core.catalog.objects import (
-    Database,
-    DefaultGrant,
-    Domain,
-    Grant,
-    Grantable,
-    Schema,
-    Sequence,
-    Table,
-    Usage,
-    View,
-)
-from phantomdb.core.catalog.system.types import oid_of_name
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    InsufficientPrivilege,
-    InvalidGrantOperation,
-    SyntaxFailure,
-    UndefinedColumn,
-    UndefinedFunction,
-    UndefinedObject,
-    WrongObjectType,
-)
-from phantomdb.core.functions.registry import overloads
-from phantomdb.core.query.notices import warning
-from phantomdb.core.roles import OWNER, PUBLIC, Role
 from phantomdb.frontends.sql.access.roles import (
     add,
     current_role,
@@ -56,10 +23,43 @@ from phantomdb.frontends.sql.definitions.objects import find_object
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
 from phantomdb.frontends.sql.syntax.parse import names_of, text_of
+from phantomdb.query.access.grants import with_default_grants, with_grants_on
+from phantomdb.query.access.privileges import PRIVILEGES, class_of
+from phantomdb.query.access.revocations import require_revoked, require_revoked_by_default
+from phantomdb.query.access.rights import column_ids, denied, grants_of, memberships, rights_of
+from phantomdb.query.access.roles import ADMINS
+from phantomdb.query.access.usages import LANGUAGES, language_usage, type_usage
+from phantomdb.query.catalog.extensions import extensions_with_function
+from phantomdb.query.catalog.objects import (
+    Database,
+    DefaultGrant,
+    Domain,
+    Grant,
+    Grantable,
+    Schema,
+    Sequence,
+    Table,
+    Usage,
+    View,
+)
+from phantomdb.query.catalog.system.types import oid_of_name
+from phantomdb.query.errors import (
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    InvalidGrantOperation,
+    SyntaxFailure,
+    UndefinedColumn,
+    UndefinedFunction,
+    UndefinedObject,
+    WrongObjectType,
+)
+from phantomdb.query.functions.registry import overloads
+from phantomdb.query.notices import warning
+from phantomdb.query.roles import OWNER, PUBLIC, Role
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.catalog.catalog import Catalog
 
 _CLASSES = {
     "OBJECT_TABLE": "table",

@@ -7,20 +7,20 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.access.owners import leader_of, owned_by, with_owner
-from phantomdb.core.access.roles import ADMINS, drop_owned, require_role
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.definition import views_over
-from phantomdb.core.catalog.kinds.dropping import drop_objects
-from phantomdb.core.catalog.objects import Database, Function, Owned, Table, View
-from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.catalog.work import Change, RebindView
-from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
-from phantomdb.core.roles import OWNER
 from phantomdb.frontends.sql.access.roles import add, name_of, owner_named, role_in, specifications_in
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.routines.replacing import with_replaced
+from phantomdb.query.access.owners import leader_of, owned_by, with_owner
+from phantomdb.query.access.roles import ADMINS, drop_owned, require_role
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.definition import views_over
+from phantomdb.query.catalog.kinds.dropping import drop_objects
+from phantomdb.query.catalog.objects import Database, Function, Owned, Table, View
+from phantomdb.query.catalog.objects import Sequence as SequenceObject
+from phantomdb.query.catalog.work import Change, RebindView
+from phantomdb.query.errors import DependentObjects, FeatureNotSupported
+from phantomdb.query.roles import OWNER
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

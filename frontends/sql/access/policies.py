@@ -6,20 +6,20 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.names import checked as checked_name
-from phantomdb.core.catalog.objects import Policy, StoredExpression, Table
-from phantomdb.core.catalog.policies import conditions_of, without_policies
-from phantomdb.core.errors.statements import DuplicateObject, SyntaxFailure, UndefinedObject, WrongObjectType
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.roles import PUBLIC
 from phantomdb.frontends.sql.access.policy_conditions import bind_condition
 from phantomdb.frontends.sql.access.roles import add, grantees
 from phantomdb.frontends.sql.definitions.alterations import find
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.names import checked as checked_name
+from phantomdb.query.catalog.objects import Policy, StoredExpression, Table
+from phantomdb.query.catalog.policies import conditions_of, without_policies
+from phantomdb.query.errors import DuplicateObject, SyntaxFailure, UndefinedObject, WrongObjectType
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import walk
+from phantomdb.query.roles import PUBLIC
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -4,11 +4,6 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.objects import StoredExpression, Table
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.facts import ROUTINE, facts
-from phantomdb.core.plans.rewrite import transform
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.from_clause import FromBinder
@@ -17,6 +12,11 @@ from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.nodes import Written
 from phantomdb.frontends.sql.resolving.resolver import stored_expression
 from phantomdb.frontends.sql.routines.inlining import inlined
+from phantomdb.query.catalog.objects import StoredExpression, Table
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.facts import ROUTINE, facts
+from phantomdb.query.plans.rewrite import transform
 
 _POLICY = Clause("policy expressions")
 _OF_SUBQUERIES = 1 << 24  # added to the numbers of their columns, so that none is the id of a stored one

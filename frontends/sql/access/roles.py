@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core.access.passwords import stored_password
-from phantomdb.core.access.roles import (
+from phantomdb.frontends.sql.definitions.nodes import connection_limit, option_flag, option_text, options
+from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.query import context
+from phantomdb.query.access.passwords import stored_password
+from phantomdb.query.access.roles import (
     ADMINS,
     add_member,
     create_role,
@@ -20,16 +22,14 @@ from phantomdb.core.access.roles import (
     require_grantable,
     require_role,
 )
-from phantomdb.core.access.roles import definition_of as role_definition
-from phantomdb.core.access.roles import exists as role_exists
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, UndefinedObject
-from phantomdb.core.roles import BUILT_IN, OWNER, PREDEFINED, PUBLIC
-from phantomdb.core.values import TEXT, TIMESTAMPTZ
-from phantomdb.core.values.casts import caster
-from phantomdb.frontends.sql.definitions.nodes import connection_limit, option_flag, option_text, options
-from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.query.access.roles import definition_of as role_definition
+from phantomdb.query.access.roles import exists as role_exists
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import FeatureNotSupported, ObjectInUse, UndefinedObject
+from phantomdb.query.roles import BUILT_IN, OWNER, PREDEFINED, PUBLIC
+from phantomdb.query.values import TEXT, TIMESTAMPTZ
+from phantomdb.query.values.casts import caster
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

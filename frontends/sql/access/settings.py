@@ -6,16 +6,16 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.access.roles import definition_of as role_definition
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Database, RoleSetting
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.query.notices import warning
 from phantomdb.frontends.sql.access.roles import add, require_alterable, role_in
 from phantomdb.frontends.sql.definitions.databases import database_named
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.settings import stored_setting
+from phantomdb.query.access.roles import definition_of as role_definition
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Database, RoleSetting
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.notices import warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedFunction
-from phantomdb.core.plans import plan
-from phantomdb.core.values import Value
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import location_of
+from phantomdb.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedFunction
+from phantomdb.query.plans import plan
+from phantomdb.query.values import Value
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -16,24 +16,24 @@ from typing import TYPE_CHECKING, NamedTuple, Self
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.text.parse_trees import are_alike
-from phantomdb.core.errors.statements import FeatureNotSupported, StatementTooComplex, UndefinedFunction
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder, is_untyped
-from phantomdb.core.plans.members import with_names_shown
-from phantomdb.core.support.long_calls import check_call
-from phantomdb.core.values import BOOL, Type
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+from phantomdb.query._ext.text.parse_trees import are_alike
+from phantomdb.query.errors import FeatureNotSupported, StatementTooComplex, UndefinedFunction
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder, is_untyped
+from phantomdb.query.plans.members import with_names_shown
+from phantomdb.query.support.long_calls import check_call
+from phantomdb.query.values import BOOL, Type
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Function, SchemaObject
-    from phantomdb.core.context import Configuration
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.resolving.meanings import Meanings
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.catalog.objects import Function, SchemaObject
+    from phantomdb.query.context import Configuration
+    from phantomdb.query.sessions.session import Session
 
 CommonTable = tuple[int, tuple[str, ...], tuple[Type, ...]]  # number, names and types of the columns
 # The operators of text_pattern_ops compare texts whatever their collation. They are bound as the ordinary comparisons,

@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE, extensions_with_function
-from phantomdb.core.errors.statements import UndefinedFunction
-from phantomdb.core.functions.registry import extensions_with_overload
 from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.query.catalog.extensions import EXTENSION_OF_TYPE, extensions_with_function
+from phantomdb.query.errors import UndefinedFunction
+from phantomdb.query.functions.registry import extensions_with_overload
 
 # Functions that PostgreSQL has elsewhere than in pg_catalog, or there as well.
 _OF_INFORMATION_SCHEMA = "_pg_"  # begins their names

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import WrongObjectType
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.errors import WrongObjectType
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -10,21 +10,6 @@ from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors.statements import (
-    DatatypeMismatch,
-    FeatureNotSupported,
-    GroupingError,
-    InvalidColumnReference,
-    UndefinedFunction,
-    WindowingError,
-    WrongObjectType,
-)
-from phantomdb.core.functions.registry import FunctionKind
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import is_untyped
-from phantomdb.core.plans.facts import VOLATILE, facts
-from phantomdb.core.values import INT, OBJECT_NAMES, OID, REGTYPE, TEXT, TIMESTAMPTZ, Kind, array
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.arguments import in_order
@@ -50,12 +35,27 @@ from phantomdb.frontends.sql.binding.windows import bind_over
 from phantomdb.frontends.sql.routines.calls import arguments_of, bind_function, function_of, python_function
 from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.errors import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    GroupingError,
+    InvalidColumnReference,
+    UndefinedFunction,
+    WindowingError,
+    WrongObjectType,
+)
+from phantomdb.query.functions.registry import FunctionKind
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import is_untyped
+from phantomdb.query.plans.facts import VOLATILE, facts
+from phantomdb.query.values import INT, OBJECT_NAMES, OID, REGTYPE, TEXT, TIMESTAMPTZ, Kind, array
 
 OfGroups = TypeVar("OfGroups", plan.AggregateCall, plan.Call)  # an aggregate, or grouping()
 
 if TYPE_CHECKING:
-    from phantomdb.core.python_functions.registered import PythonFunction
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.python_functions.registered import PythonFunction
 
 _Argument: TypeAlias = "pg.Node | plan.Expression"  # of an aggregate: as it is written, or bound already
 # Functions that take a row as well.
@@ -167,7 +167,7 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
 
         call = with_checked_name(names, call)
     if name == "populate_record":
-        from phantomdb.core.catalog.types.domain_values import within_domains
+        from phantomdb.query.catalog.types.domain_values import within_domains
 
         call = within_domains(names.catalog, call)
     return catalog_types.of_call(binder.builder, name, values, call)
@@ -175,7 +175,7 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
 
 def _domain_oid(binder: BaseExpressionBinder, node: pg.Node, value: plan.Expression) -> int | None:
     """Returns the oid of the domain, or of its arrays, that a cast or a stored column has. Plans know only its base."""
-    from phantomdb.core.catalog.system import oids
+    from phantomdb.query.catalog.system import oids
 
     names, own, of_elements = binder.queries.names, None, None
     if (cast := node.get("TypeCast")) is not None and name_of_type(cast["typeName"]) not in STANDARD_DOMAINS:

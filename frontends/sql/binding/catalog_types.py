@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.collations import with_collation
-from phantomdb.core.values import BIGINT, INT, OBJECT_NAMES, REGTYPE, TEXT, VECTORS, Kind, Type
 from phantomdb.frontends.sql.binding.json import calls as json_calls
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.collations import with_collation
+from phantomdb.query.values import BIGINT, INT, OBJECT_NAMES, REGTYPE, TEXT, VECTORS, Kind, Type
 
 _POSITIONS = {"array_lower", "array_upper", "array_position", "generate_subscripts"}
 

@@ -9,26 +9,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.objects import Column, Index, StoredExpression, Table, View
-from phantomdb.core.errors.statements import (
-    DuplicateColumn,
-    FeatureNotSupported,
-    GeneratedColumn,
-    InvalidColumnReference,
-    QueryError,
-    SyntaxFailure,
-    UndefinedColumn,
-    UndefinedObject,
-    WrongObjectType,
-)
-from phantomdb.core.functions.properties import RANGE_COMPARISONS
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.conditions import branches, conjuncts
-from phantomdb.core.plans.facts import PARAMETER, ROUTINE, SUBQUERY, facts, traits_of
-from phantomdb.core.plans.rewrite import transform
-from phantomdb.core.query.planning.known_fields import DOCUMENT_COLUMN
-from phantomdb.core.roles import AnyRole
-from phantomdb.core.values import BIGINT, BYTES, INT, JSON, TEXT, Type
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, ValuesColumn
 from phantomdb.frontends.sql.binding.collections import FieldTargets, path_of
@@ -41,6 +21,26 @@ from phantomdb.frontends.sql.binding.set_returning import SetCalls, has_set_call
 from phantomdb.frontends.sql.binding.subscripts import type_of_part, with_subscripts
 from phantomdb.frontends.sql.syntax.hints import meant
 from phantomdb.frontends.sql.syntax.parse import CHANGES, change_in, kind_of, location_of
+from phantomdb.query.catalog.objects import Column, Index, StoredExpression, Table, View
+from phantomdb.query.errors import (
+    DuplicateColumn,
+    FeatureNotSupported,
+    GeneratedColumn,
+    InvalidColumnReference,
+    QueryError,
+    SyntaxFailure,
+    UndefinedColumn,
+    UndefinedObject,
+    WrongObjectType,
+)
+from phantomdb.query.functions.properties import RANGE_COMPARISONS
+from phantomdb.query.planning.known_fields import DOCUMENT_COLUMN
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.conditions import branches, conjuncts
+from phantomdb.query.plans.facts import PARAMETER, ROUTINE, SUBQUERY, facts, traits_of
+from phantomdb.query.plans.rewrite import transform
+from phantomdb.query.roles import AnyRole
+from phantomdb.query.values import BIGINT, BYTES, INT, JSON, TEXT, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.updatable_views import UpdatableView
@@ -87,7 +87,7 @@ class ChangeBinder:
         if self._view is not None and self._is_guarded and not isinstance(change, plan.Merge):
             change = replace(change, view=self._view.view.id)
         if self._user is not None and not self.queries.names.keeps_views:  # the session will not guard it
-            from phantomdb.core.access.guard import guard_for_views
+            from phantomdb.query.access.guard import guard_for_views
 
             change = guard_for_views(self.queries.names.catalog, self._user).change(change)
         if tables:
@@ -122,7 +122,7 @@ class ChangeBinder:
         found = updatable(names.catalog, view, position)
         if names.runs_as is None or not names.catalog.has_roles:
             return found
-        from phantomdb.core.access.guard import guard_for_views, is_of_roles
+        from phantomdb.query.access.guard import guard_for_views, is_of_roles
 
         if not is_of_roles(view):
             return found
@@ -145,7 +145,7 @@ class ChangeBinder:
         if isinstance(relation, View) and self._event == "MERGE":
             raise FeatureNotSupported("MERGE into a view", position=position)
         if isinstance(relation, View) and relation.has_trigger_instead(self._event):
-            from phantomdb.core.catalog.triggers import table_for
+            from phantomdb.query.catalog.triggers import table_for
 
             self._triggered, self._alias = relation, body["alias"]["aliasname"] if "alias" in body else name
             return table_for(relation), self._alias
@@ -179,7 +179,7 @@ class ChangeBinder:
         (view, stored), names = found, self.queries.names
         self._is_default(column, stored.bound)  # raises if the column is generated
         if names.checks_calls:
-            from phantomdb.core.access.calls import require_calls
+            from phantomdb.query.access.calls import require_calls
 
             require_calls(names.catalog, view, stored)
         self.queries.calls_routines |= bool(facts(stored.bound).traits & ROUTINE)
@@ -650,7 +650,7 @@ def _widest(candidates: Sequence[Index], stated: Sequence[plan.Expression], part
     for index in candidates:
         if index.predicate is None or (partition is not None and index.partition == partition):
             return index
-        from phantomdb.core.indexes.implication import implies  # only partial indexes need it
+        from phantomdb.query.indexes.implication import implies  # only partial indexes need it
 
         if implies(its_parts, index.predicate.bound):
             widest, its_parts = index, conjuncts(index.predicate.bound)
@@ -660,7 +660,7 @@ def _widest(candidates: Sequence[Index], stated: Sequence[plan.Expression], part
 def _can_refute(stated: Sequence[plan.Expression], candidates: Sequence[Index]) -> bool:
     """Returns whether conditions that were not found to imply a predicate certainly do not: both are plain tests, they
     are about other columns, or only some alternatives imply it. Else they may say the same in other words."""
-    from phantomdb.core.indexes.implication import implies
+    from phantomdb.query.indexes.implication import implies
 
     if not stated or traits_of(tuple(stated)) & PARAMETER:
         return False

@@ -14,16 +14,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
-from phantomdb.core.errors.statements import DuplicateColumn, FeatureNotSupported, QueryError, UndefinedColumn
-from phantomdb.core.functions.properties import Operation
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder, is_untyped
-from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.planning.known_fields import DOCUMENT_COLUMN, KnownFields, column_type
-from phantomdb.core.support.pattern import pattern
-from phantomdb.core.values import ANY, JSON, JSON_TEXT, TEXT, Kind, Type, array
 from phantomdb.frontends.sql.syntax.parse import text_of
+from phantomdb.query.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
+from phantomdb.query.errors import DuplicateColumn, FeatureNotSupported, QueryError, UndefinedColumn
+from phantomdb.query.functions.properties import Operation
+from phantomdb.query.planning.known_fields import DOCUMENT_COLUMN, KnownFields, column_type
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder, is_untyped
+from phantomdb.query.plans.rewrite import walk
+from phantomdb.query.support.pattern import pattern
+from phantomdb.query.values import ANY, JSON, JSON_TEXT, TEXT, Kind, Type, array
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -158,7 +158,7 @@ class FieldTargets:
                 else builder.assign(value, JSON, column.name, position)
             )
         if isinstance(value, plan.Literal) and value.type.kind is Kind.JSON:
-            from phantomdb.core.functions.documents.fields import floats
+            from phantomdb.query.functions.documents.fields import floats
 
             return plan.Literal(ANY, floats(value.value))
         if value.type.kind is Kind.FLOAT and (read := _fields_beside_ints(value)):  # a field of ints and floats

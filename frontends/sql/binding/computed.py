@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.facts import VOLATILE, facts, traits_of
-from phantomdb.core.plans.rewrite import outputs, walk
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.facts import VOLATILE, facts, traits_of
+from phantomdb.query.plans.rewrite import outputs, walk
 
 
 def repetitions(values: tuple[plan.Expression, ...]) -> dict[int, int]:

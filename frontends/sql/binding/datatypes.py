@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core import values as v
-from phantomdb.core.catalog.objects import Domain, Table
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding.json.calls import keeps_text
+from phantomdb.frontends.sql.syntax import hints
+from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
+from phantomdb.query import values as v
+from phantomdb.query.catalog.objects import Domain, Table
+from phantomdb.query.errors import (
     FeatureNotSupported,
     InvalidDefinition,
     InvalidParameterValue,
@@ -14,21 +17,18 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     UndefinedTable,
 )
-from phantomdb.core.plans import members
-from phantomdb.core.types import DataType
-from phantomdb.core.types.index import RESERVED as RESERVED_TYPES
-from phantomdb.core.types.index import WITH_MODIFIERS
-from phantomdb.core.types.registry import named as data_type_named
-from phantomdb.core.types.registry import names as data_type_names
-from phantomdb.core.values import Type
-from phantomdb.frontends.sql.binding.json.calls import keeps_text
-from phantomdb.frontends.sql.syntax import hints
-from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
+from phantomdb.query.plans import members
+from phantomdb.query.types import DataType
+from phantomdb.query.types.index import RESERVED as RESERVED_TYPES
+from phantomdb.query.types.index import WITH_MODIFIERS
+from phantomdb.query.types.registry import named as data_type_named
+from phantomdb.query.types.registry import names as data_type_names
+from phantomdb.query.values import Type
 
 if TYPE_CHECKING:
-    from phantomdb.core.plans import plan
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.plans import plan
 
 # Other words for types: PostgreSQL's serials, then names from other databases. Their modifiers have no effect.
 _SPELLINGS: dict[str, Type] = {
@@ -153,7 +153,7 @@ def _element(type_name: pg.TypeName, names: Names | None) -> Type:
     if definition is not None and definition.is_declarable and schema in ([], ["pg_catalog"]):
         return _declared(definition, modifiers, position)
     if name in v.VECTORS and not modifiers:
-        from phantomdb.core.catalog.system.types import COLUMN_TYPES
+        from phantomdb.query.catalog.system.types import COLUMN_TYPES
 
         return COLUMN_TYPES[name]
     if name[:1] == "_" and (element := type_named(name[1:])) is not None:
@@ -188,7 +188,7 @@ def stored_type(type_name: pg.TypeName, names: Names, *, tests_elements: bool = 
     if inner.name == "cstring":
         raise InvalidDefinition("no column or domain has the pseudo-type cstring", position=type_name.get("location"))
     if inner.composite is not None:
-        from phantomdb.core.catalog.types.composites import obstacle_to_storing
+        from phantomdb.query.catalog.types.composites import obstacle_to_storing
 
         if (reason := obstacle_to_storing(names.catalog, inner.composite)) is not None:
             raise FeatureNotSupported(
@@ -220,7 +220,7 @@ def within_domains_of(type_name: pg.TypeName, names: Names, value: plan.Expressi
     domain = element_domain_of(type_name, names)
     if domain is None and value.type.innermost.composite is None:
         return value
-    from phantomdb.core.catalog.types.domain_values import within_domains
+    from phantomdb.query.catalog.types.domain_values import within_domains
 
     return within_domains(names.catalog, value, None if domain is None else domain.id)
 

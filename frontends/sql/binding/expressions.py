@@ -9,24 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.catalog.objects import VALUE_ID, Domain
-from phantomdb.core.errors.statements import (
-    CannotCoerce,
-    DatatypeMismatch,
-    FeatureNotSupported,
-    IndeterminateDatatype,
-    QueryError,
-    SyntaxFailure,
-    UndefinedColumn,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import COMPARISONS, is_untyped
-from phantomdb.core.plans.facts import VOLATILE, facts
-from phantomdb.core.plans.rewrite import transform
-from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, NUMERIC, REAL, RECORD, TEXT, Kind, Type, array
-from phantomdb.core.values.coercion import category, common_type, undeclared, without_parameters
-from phantomdb.core.values.numbers import read_numeric
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
 from phantomdb.frontends.sql.binding.datatypes import (
@@ -42,6 +24,24 @@ from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_o
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.binding.subscripts import rectangular
 from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, text_of
+from phantomdb.query.catalog.objects import VALUE_ID, Domain
+from phantomdb.query.errors import (
+    CannotCoerce,
+    DatatypeMismatch,
+    FeatureNotSupported,
+    IndeterminateDatatype,
+    QueryError,
+    SyntaxFailure,
+    UndefinedColumn,
+    WrongObjectType,
+)
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import COMPARISONS, is_untyped
+from phantomdb.query.plans.facts import VOLATILE, facts
+from phantomdb.query.plans.rewrite import transform
+from phantomdb.query.values import ANY, BIT, BOOL, INT, JSON, NUMERIC, REAL, RECORD, TEXT, Kind, Type, array
+from phantomdb.query.values.coercion import category, common_type, undeclared, without_parameters
+from phantomdb.query.values.numbers import read_numeric
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -204,7 +204,7 @@ class ExpressionBinder(BaseExpressionBinder):
         if operator in COMPARISONS and (left.type.composite or other.type.composite):
             return self.rows.compared_whole(operator, left, other, position)
         if operator == "#=":
-            from phantomdb.core.catalog.types.domain_values import within_domains
+            from phantomdb.query.catalog.types.domain_values import within_domains
 
             return within_domains(self.queries.names.catalog, self.builder.call(operator, [left, other], position))
         operands = json_calls.joined(self.builder, [left, other]) if operator == "||" else [left, other]
@@ -430,7 +430,7 @@ class ExpressionBinder(BaseExpressionBinder):
             else:
                 value = catalog_types.converted(self.builder, self.builder.styled_for(value, target), target, position)
             if self.queries.makes_table:
-                from phantomdb.core.plans.declared_types import with_cast_shown  # plain queries do not load it
+                from phantomdb.query.plans.declared_types import with_cast_shown  # plain queries do not load it
 
                 value = with_cast_shown(value, target)
         is_stored_row = isinstance(value, plan.Column) and value.type.composite is not None  # which has been tested
@@ -496,12 +496,12 @@ class ExpressionBinder(BaseExpressionBinder):
     def _as_domain(self, value: plan.Expression, domain: Domain) -> plan.Expression:
         """Returns `value`, which has the domain's base type, checked against the conditions of the domain."""
         if (rights := self.queries.names.rights) is not None:
-            from phantomdb.core.access.calls import require_unrevoked
+            from phantomdb.query.access.calls import require_unrevoked
 
             require_unrevoked(self.queries.names.catalog, rights, domain.checks)
         allows_null = self.queries.names.catalog.allows_null(domain)
         if (domain.checks or not allows_null) and facts(value).traits & VOLATILE:  # conditions would repeat it
-            from phantomdb.core.catalog.types.domain_values import within_domains
+            from phantomdb.query.catalog.types.domain_values import within_domains
 
             return within_domains(self.queries.names.catalog, value, domain.id)
 

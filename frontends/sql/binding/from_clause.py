@@ -10,23 +10,6 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.errors.statements import (
-    DuplicateAlias,
-    FeatureNotSupported,
-    InsufficientPrivilege,
-    InvalidColumnReference,
-    UndefinedColumn,
-    UndefinedObject,
-    UndefinedTable,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import ROUTINE, facts
-from phantomdb.core.plans.rewrite import columns_of, outputs, renumbered, transform
-from phantomdb.core.roles import Role
-from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Type, row
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding import collections
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
@@ -35,10 +18,27 @@ from phantomdb.frontends.sql.binding.missing_rows import optional
 from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
 from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, text_of
+from phantomdb.query import context
+from phantomdb.query.catalog.objects import Sequence as SequenceObject
+from phantomdb.query.catalog.objects import Table, View
+from phantomdb.query.errors import (
+    DuplicateAlias,
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    InvalidColumnReference,
+    UndefinedColumn,
+    UndefinedObject,
+    UndefinedTable,
+)
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.facts import ROUTINE, facts
+from phantomdb.query.plans.rewrite import columns_of, outputs, renumbered, transform
+from phantomdb.query.roles import Role
+from phantomdb.query.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Type, row
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.catalog.catalog import Catalog
 
 _ID, _NAME, _TYPE = map(attrgetter, ("id", "name", "type"))
 _JOINS = {
@@ -331,7 +331,7 @@ class FromBinder:
             self.queries.calls_routines |= bool(facts(view.query.plan).traits & ROUTINE)
             query = renumbered(self._query_of(view), self.builder.column, self.queries.new_table)
             if not self.queries.makes_table and any(column.type.innermost.has_modifiers for column in query.columns):
-                from phantomdb.core.plans.declared_types import with_cast_hidden
+                from phantomdb.query.plans.declared_types import with_cast_hidden
 
                 query = transform(query, with_cast_hidden)
         relation = Relation(
@@ -351,7 +351,7 @@ class FromBinder:
             return query
         if names.runs_as is None:
             return read_through(view, view.query) if view.owned_by else view.query
-        from phantomdb.core.access.guard import guard_for_views, is_of_roles
+        from phantomdb.query.access.guard import guard_for_views, is_of_roles
 
         if is_of_roles(view):
             return guard_for_views(names.catalog, names.runs_as).query_of(view)
@@ -372,7 +372,7 @@ class FromBinder:
             raise UndefinedTable(
                 f'relation "{schema + "." if schema else ""}{name}" does not exist', position=position, table=name
             )
-        from phantomdb.core.catalog.system.table import CTID, XMIN, held_as
+        from phantomdb.query.catalog.system.table import CTID, XMIN, held_as
 
         scanned: list[plan.ScanColumn] = []
 
@@ -460,7 +460,7 @@ def bind_as_of(queries: BaseQueryBinder, location: int | None) -> plan.Expressio
 
 def _leave_out_withheld(scan: plan.Scan, relation: Relation, earlier: Catalog, now: Catalog) -> None:
     """Takes the columns that the role was never granted out of a table's earlier state."""
-    from phantomdb.core.access.past import withheld_columns
+    from phantomdb.query.access.past import withheld_columns
 
     table, today = earlier.table(scan.table), now.get(scan.table)
     withheld = withheld_columns(context.current().role, earlier, now, table)

@@ -9,12 +9,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.extensions import extensions_with_function
-from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedFunction
-from phantomdb.core.functions.registry import FunctionKind, resolve
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import BIGINT, Kind, Type
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.arguments import in_order
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
@@ -28,6 +22,12 @@ from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation
 from phantomdb.frontends.sql.routines.calls import bind_rows, python_function
 from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+from phantomdb.query.catalog.extensions import extensions_with_function
+from phantomdb.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedFunction
+from phantomdb.query.functions.registry import FunctionKind, resolve
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.values import BIGINT, Kind, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

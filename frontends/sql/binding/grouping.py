@@ -19,11 +19,6 @@ from typing import TYPE_CHECKING, TypeGuard, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core.errors.statements import GroupingError, StatementTooComplex, WindowingError
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import AGGREGATE, SET_CALL, SUBQUERY, WINDOW, facts, traits_of
-from phantomdb.core.plans.rewrite import references, substitute, transform, walk
-from phantomdb.core.values import INT
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns, repetitions
@@ -33,6 +28,11 @@ from phantomdb.frontends.sql.binding.scope import NamedColumns, Scope
 from phantomdb.frontends.sql.binding.select_list import Outputs, referenced_item
 from phantomdb.frontends.sql.binding.set_returning import SetCalls
 from phantomdb.frontends.sql.syntax.parse import location_of, text_of
+from phantomdb.query.errors import GroupingError, StatementTooComplex, WindowingError
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.facts import AGGREGATE, SET_CALL, SUBQUERY, WINDOW, facts, traits_of
+from phantomdb.query.plans.rewrite import references, substitute, transform, walk
+from phantomdb.query.values import INT
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import UndefinedFunction
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import facts
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.syntax.parse import Statement, names_of
+from phantomdb.query.errors import UndefinedFunction
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.facts import facts
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -1,4 +1,5 @@
-"""FOR UPDATE and FOR SHARE: which rows of which items of FROM they mean (core/query/rows/locks.py takes the locks)."""
+"""FOR UPDATE and FOR SHARE: which rows of which items of FROM they mean (query/executors/rows/locks.py takes the
+locks)."""
 
 from __future__ import annotations
 
@@ -6,18 +7,18 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedTable
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.locks import carrying, with_keys
-from phantomdb.core.plans.rewrite import transform
-from phantomdb.core.values import BYTES
 from phantomdb.frontends.sql.syntax.parse import location_of
+from phantomdb.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedTable
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.locks import carrying, with_keys
+from phantomdb.query.plans.rewrite import transform
+from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
     from phantomdb.frontends.sql.binding.from_clause import FromItem, Leaf
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.plans.builder import Builder
 
 # Of several clauses for one table, the last in each of these orders counts.
 _STRENGTHS = ("LCS_FORKEYSHARE", "LCS_FORSHARE", "LCS_FORNOKEYUPDATE", "LCS_FORUPDATE")

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import outputs
-from phantomdb.core.values import BOOL
 from phantomdb.frontends.sql.syntax.parse import column_references, names_of
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import outputs
+from phantomdb.query.values import BOOL
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.binders import BaseQueryBinder

@@ -6,11 +6,14 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core import context
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.extensions import ALWAYS_THERE, schemas_of_extensions
-from phantomdb.core.catalog.kinds import TYPE_CLASSES
-from phantomdb.core.catalog.objects import (
+from phantomdb.frontends.sql.binding.collections import CollectionFields
+from phantomdb.frontends.sql.syntax import hints
+from phantomdb.frontends.sql.syntax.parse import names_of, path_in
+from phantomdb.query import context
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.extensions import ALWAYS_THERE, schemas_of_extensions
+from phantomdb.query.catalog.kinds import TYPE_CLASSES
+from phantomdb.query.catalog.objects import (
     DEFAULT_SCHEMA,
     TEMPORARY_SCHEMA,
     Domain,
@@ -21,8 +24,8 @@ from phantomdb.core.catalog.objects import (
     Table,
     View,
 )
-from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.errors.statements import (
+from phantomdb.query.catalog.objects import Sequence as SequenceObject
+from phantomdb.query.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,
     NotInThatState,
@@ -32,17 +35,14 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.core.types import Collation, UserRange
-from phantomdb.core.values import Composite, Enumeration, Type, composed
-from phantomdb.frontends.sql.binding.collections import CollectionFields
-from phantomdb.frontends.sql.syntax import hints
-from phantomdb.frontends.sql.syntax.parse import names_of, path_in
+from phantomdb.query.types import Collation, UserRange
+from phantomdb.query.values import Composite, Enumeration, Type, composed
 
 if TYPE_CHECKING:
-    from phantomdb.core.access.rights import Rights
-    from phantomdb.core.catalog.system.table import VirtualTable
-    from phantomdb.core.roles import AnyRole
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.access.rights import Rights
+    from phantomdb.query.catalog.system.table import VirtualTable
+    from phantomdb.query.roles import AnyRole
 
 T = TypeVar("T", bound=SchemaObject)
 Relation = Table | View | SequenceObject
@@ -125,7 +125,7 @@ class Names:
             return ()
         if self.rights is None:
             return self.search_path
-        from phantomdb.core.access.rights import usable_schemas
+        from phantomdb.query.access.rights import usable_schemas
 
         usable = usable_schemas(self.catalog, self.rights.role, self.database.name, self.search_path)
         return usable if self.routine is None else dict.fromkeys((*usable, *self.search_path))
@@ -135,7 +135,7 @@ class Names:
         stored = self.catalog.get(item.id)  # the row type of a table does not tell its owner
         if self.routine is None or not (owner := getattr(stored, "owned_by", "")):
             return True
-        from phantomdb.core.access.rights import rights_of
+        from phantomdb.query.access.rights import rights_of
 
         return bool(self.routine.owned_by) and owner in rights_of(self.catalog, self.routine.owned_by).names
 
@@ -216,7 +216,7 @@ class Names:
 
     def collation(self, name: list[pg.Node], position: int | None = None) -> Collation:
         """Returns the collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""
-        from phantomdb.core.catalog.collations import built_in_collation  # few statements need it
+        from phantomdb.query.catalog.collations import built_in_collation  # few statements need it
 
         path = names_of(name)
         schema, last = self.schema_in(path, position), path[-1]
@@ -232,7 +232,7 @@ class Names:
 
     def collated(self, type_: Type, node: pg.ColumnDef | pg.CreateDomainStmt) -> Type:
         """Returns the type of a definition that may have COLLATE. Raises UndefinedObject or DatatypeMismatch."""
-        from phantomdb.core.plans.collations import declared_with, with_default
+        from phantomdb.query.plans.collations import declared_with, with_default
 
         if (clause := node.get("collClause")) is None:
             return with_default(type_, self.database.collation)
@@ -272,7 +272,7 @@ class Names:
         if composite is not None:
             self.used.add(composite.id)
             if self.catalog.has_roles and self.checks_calls:
-                from phantomdb.core.access.calls import require_calls_of_domains
+                from phantomdb.query.access.calls import require_calls_of_domains
 
                 require_calls_of_domains(self.catalog, composed(composite))
         return composite
@@ -282,7 +282,7 @@ class Names:
         item = self._type(partial(self.catalog.find_object, (UserRange,)), path, position)
         if item is None:
             return None
-        from phantomdb.core.catalog.types.ranges import type_of_range
+        from phantomdb.query.catalog.types.ranges import type_of_range
 
         self.used.add(item.id)
         return type_of_range(self.catalog, item)
@@ -293,7 +293,7 @@ class Names:
         if domain is not None:
             self.used.add(domain.id)
             if domain.owned_by and self.checks_calls:
-                from phantomdb.core.access.calls import require_calls
+                from phantomdb.query.access.calls import require_calls
 
                 require_calls(self.catalog, domain)
         return domain
@@ -335,7 +335,7 @@ class Names:
 
     def virtual(self, name: str, schema: str) -> VirtualTable | None:
         """Returns a table of information_schema or pg_catalog; pg_catalog is searched without being named."""
-        from phantomdb.core.catalog.system import find
+        from phantomdb.query.catalog.system import find
 
         return find(schema or "pg_catalog", name)
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import cache
 
-from phantomdb.core.errors.statements import UndefinedFunction
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder, is_untyped
-from phantomdb.core.values import (
+from phantomdb.query.errors import UndefinedFunction
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder, is_untyped
+from phantomdb.query.values import (
     BIGINT,
     BOOL,
     BYTES,
@@ -27,7 +27,7 @@ from phantomdb.core.values import (
     Kind,
     Type,
 )
-from phantomdb.core.values.coercion import common_type, without_parameters
+from phantomdb.query.values.coercion import common_type, without_parameters
 
 NUMBERS = {"int2": SMALLINT, "int4": INT, "int8": BIGINT, "float4": REAL, "float8": DOUBLE}
 _COMPARED = {

@@ -6,20 +6,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core import context
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.support.clock import utc_now
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.from_clause import bind_as_of
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
+from phantomdb.query import context
+from phantomdb.query._ext.rows.row_expressions import EvaluationContext
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.evaluate import compile_expression
+from phantomdb.query.values import Type
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.syntax.parse import Statement
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.sessions.session import Session
 
 
 def catalogs(
@@ -27,7 +27,7 @@ def catalogs(
 ) -> dict[int, Catalog]:
     """Returns the catalogs by the locations of AS OF. `types` and `values`: of the statement's parameters. May raise
     SnapshotTooOld."""
-    from phantomdb.core.query.past import past_timestamp
+    from phantomdb.query.past import past_timestamp
 
     now = utc_now() if session.transaction_state.rows is None else session.transaction_state.rows.now
     queries = QueryBinder(Builder(types), Names(session.catalog, session.name, session.search_path), statement.as_of)

@@ -16,21 +16,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.errors.statements import (
-    DatatypeMismatch,
-    DuplicateAlias,
-    FeatureNotSupported,
-    InvalidColumnReference,
-    QueryError,
-    SyntaxFailure,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import is_untyped, type_of_all
-from phantomdb.core.plans.facts import SET_CALL, VOLATILE, facts, traits_of
-from phantomdb.core.plans.locks import locked
-from phantomdb.core.plans.rewrite import outputs, walk
-from phantomdb.core.values import BIGINT, INT, Kind, Type
-from phantomdb.core.values.coercion import common_type, undeclared, without_parameters
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, ValuesColumn
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -43,6 +28,21 @@ from phantomdb.frontends.sql.binding.select_list import Outputs, output_types, r
 from phantomdb.frontends.sql.binding.set_returning import with_set_calls
 from phantomdb.frontends.sql.binding.windows import extract_windows, named_windows
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+from phantomdb.query.errors import (
+    DatatypeMismatch,
+    DuplicateAlias,
+    FeatureNotSupported,
+    InvalidColumnReference,
+    QueryError,
+    SyntaxFailure,
+)
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import is_untyped, type_of_all
+from phantomdb.query.plans.facts import SET_CALL, VOLATILE, facts, traits_of
+from phantomdb.query.plans.locks import locked
+from phantomdb.query.plans.rewrite import outputs, walk
+from phantomdb.query.values import BIGINT, INT, Kind, Type
+from phantomdb.query.values.coercion import common_type, undeclared, without_parameters
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import UndefinedFunction
-from phantomdb.core.plans import plan
-from phantomdb.core.values import Type
+from phantomdb.query.errors import UndefinedFunction
+from phantomdb.query.plans import plan
+from phantomdb.query.values import Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder

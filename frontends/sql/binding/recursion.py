@@ -1,16 +1,16 @@
 """WITH RECURSIVE: the order of its queries, and what a recursive part must not do with its own rows.
 
 A recursion ends when a step yields no rows. PostgreSQL refuses every form that could yield rows of none; here only an
-aggregate of all rows is refused, which always does. Other forms run, within the limit of core/plans/recursion.py.
+aggregate of all rows is refused, which always does. Other forms run, within the limit of query/plans/recursion.py.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import InvalidRecursion
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import walk
+from phantomdb.query.errors import InvalidRecursion
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import walk
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

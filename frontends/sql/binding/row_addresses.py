@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.core.functions.properties import Operation
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import facts
-from phantomdb.core.plans.rewrite import transform
-from phantomdb.core.values import BYTES, Kind
+from phantomdb.query.functions.properties import Operation
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.facts import facts
+from phantomdb.query.plans.rewrite import transform
+from phantomdb.query.values import BYTES, Kind
 
 _ADDRESS_KINDS = (Kind.BYTES, Kind.TEXT)
 

@@ -1,7 +1,7 @@
 """Rows as values: (a, b), ROW(a, b), a whole row by the name of its relation, and subqueries of several columns.
 
 Two rows that are written out are compared part by part. Any other row is one value of a composite type
-(core/values/records.py), whose NULL fields are equal to each other.
+(query/values/records.py), whose NULL fields are equal to each other.
 """
 
 from __future__ import annotations
@@ -9,7 +9,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
+from phantomdb.frontends.sql.binding.json import calls as json_calls
+from phantomdb.frontends.sql.binding.scope import Relation
+from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, text_of
+from phantomdb.query.errors import (
     CannotCoerce,
     DatatypeMismatch,
     FeatureNotSupported,
@@ -17,14 +21,10 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import EFFECTS, VOLATILE, facts, is_dynamic_comparison
-from phantomdb.core.values import BOOL, INT, TEXT, Type, composed, record
-from phantomdb.core.values.coercion import category, same_shape, without_parameters
-from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
-from phantomdb.frontends.sql.binding.json import calls as json_calls
-from phantomdb.frontends.sql.binding.scope import Relation
-from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, text_of
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.facts import EFFECTS, VOLATILE, facts, is_dynamic_comparison
+from phantomdb.query.values import BOOL, INT, TEXT, Type, composed, record
+from phantomdb.query.values.coercion import category, same_shape, without_parameters
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -16,15 +16,15 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec import field as attribute
 
-from phantomdb.core.catalog.objects import Function
-from phantomdb.core.errors.statements import AmbiguousAlias, AmbiguousColumn, UndefinedColumn, UndefinedTable
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import references
 from phantomdb.frontends.sql.syntax.hints import meant
+from phantomdb.query.catalog.objects import Function
+from phantomdb.query.errors import AmbiguousAlias, AmbiguousColumn, UndefinedColumn, UndefinedTable
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import references
 
 if TYPE_CHECKING:
-    from phantomdb.core.values import Composite
     from phantomdb.frontends.sql.binding.clauses import Clause
+    from phantomdb.query.values import Composite
 
 NamedColumns = list[tuple[str, plan.Expression]]
 

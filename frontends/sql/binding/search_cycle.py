@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
-from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.syntax.parse import Statement, names_of
+from phantomdb.query.errors import FeatureNotSupported, SyntaxFailure
+from phantomdb.query.functions.text.quoting import quote_ident
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -7,17 +7,17 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
-from phantomdb.core.errors.statements import AmbiguousColumn, InvalidColumnReference, SyntaxFailure, UndefinedTable
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import substitute
-from phantomdb.core.values import Type, array
-from phantomdb.core.values.coercion import unlimited
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.datatypes import STANDARD_DOMAINS, name_of_type, type_of
 from phantomdb.frontends.sql.binding.output_names import UNNAMED, output_name
 from phantomdb.frontends.sql.binding.rows import RowBinder
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.syntax.parse import names_of, part, text_of
+from phantomdb.query.errors import AmbiguousColumn, InvalidColumnReference, SyntaxFailure, UndefinedTable
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import substitute
+from phantomdb.query.values import Type, array
+from phantomdb.query.values.coercion import unlimited
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

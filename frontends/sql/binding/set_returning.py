@@ -12,17 +12,17 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.functions.registry import resolve
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.facts import SET_CALL, VOLATILE, facts
-from phantomdb.core.plans.rewrite import outputs, substitute
-from phantomdb.core.plans.set_calls import project_sets
-from phantomdb.core.values import Type, record
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns
 from phantomdb.frontends.sql.binding.json import calls as json_calls
+from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.functions.registry import resolve
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.facts import SET_CALL, VOLATILE, facts
+from phantomdb.query.plans.rewrite import outputs, substitute
+from phantomdb.query.plans.set_calls import project_sets
+from phantomdb.query.values import Type, record
 
 T = TypeVar("T")
 

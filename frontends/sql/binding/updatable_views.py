@@ -11,16 +11,16 @@ from contextlib import suppress
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Column, StoredExpression, Table, View
-from phantomdb.core.catalog.views import ShownRows, shown_rows, view_below
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedColumn
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.declared_types import with_cast_hidden
-from phantomdb.core.plans.rewrite import renumbered, transform
-from phantomdb.core.values import BOOL
 from phantomdb.frontends.sql.binding.from_clause import FromItem
 from phantomdb.frontends.sql.binding.scope import NamedColumns
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Column, StoredExpression, Table, View
+from phantomdb.query.catalog.views import ShownRows, shown_rows, view_below
+from phantomdb.query.errors import FeatureNotSupported, UndefinedColumn
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.declared_types import with_cast_hidden
+from phantomdb.query.plans.rewrite import renumbered, transform
+from phantomdb.query.values import BOOL
 
 
 class UpdatableView(Struct, frozen=True):

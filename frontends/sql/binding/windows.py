@@ -8,22 +8,22 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    InvalidPrecedingOrFollowingSize,
-    UndefinedObject,
-    WindowingError,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder, is_untyped
-from phantomdb.core.plans.facts import WINDOW, traits_of
-from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, Kind
-from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.computed import ComputedColumns, repetitions
 from phantomdb.frontends.sql.binding.select_list import Outputs
 from phantomdb.frontends.sql.binding.set_returning import SetCalls
+from phantomdb.query.errors import (
+    FeatureNotSupported,
+    InvalidPrecedingOrFollowingSize,
+    UndefinedObject,
+    WindowingError,
+)
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder, is_untyped
+from phantomdb.query.plans.facts import WINDOW, traits_of
+from phantomdb.query.values import BIGINT, DOUBLE, INTERVAL, Kind
+from phantomdb.query.values.coercion import without_parameters
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

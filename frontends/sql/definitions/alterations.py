@@ -13,39 +13,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.alteration import (
-    add_column,
-    drop_column,
-    drop_not_null,
-    rename_column,
-    set_default,
-    set_not_null,
-    set_validator,
-)
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.constraints import (
-    add_constraint,
-    add_key_by_index,
-    drop_constraint,
-    rename_constraint,
-    rename_index,
-    set_expiry,
-    set_validity,
-)
-from phantomdb.core.catalog.definition import rename_view_column
-from phantomdb.core.catalog.names import constraint_names
-from phantomdb.core.catalog.objects import Sequence, Table, View
-from phantomdb.core.catalog.partitions.definition import require_free_column
-from phantomdb.core.catalog.sharding import set_shard_columns
-from phantomdb.core.catalog.triggers import enable_all_triggers, enable_triggers, rename_trigger
-from phantomdb.core.catalog.work import Change, ValidateCheck, ValidateForeignKey
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    InvalidDefinition,
-    UndefinedObject,
-    UndefinedTable,
-    WrongObjectType,
-)
 from phantomdb.frontends.sql.binding.names import Relation
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions import filled
@@ -79,6 +46,39 @@ from phantomdb.frontends.sql.definitions.views import (
 )
 from phantomdb.frontends.sql.definitions.whole_rows import with_whole_rows_followed
 from phantomdb.frontends.sql.partitions.statements import bind_partition_command, find_shown_index
+from phantomdb.query.catalog.alteration import (
+    add_column,
+    drop_column,
+    drop_not_null,
+    rename_column,
+    set_default,
+    set_not_null,
+    set_validator,
+)
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.constraints import (
+    add_constraint,
+    add_key_by_index,
+    drop_constraint,
+    rename_constraint,
+    rename_index,
+    set_expiry,
+    set_validity,
+)
+from phantomdb.query.catalog.definition import rename_view_column
+from phantomdb.query.catalog.names import constraint_names
+from phantomdb.query.catalog.objects import Sequence, Table, View
+from phantomdb.query.catalog.partitions.definition import require_free_column
+from phantomdb.query.catalog.sharding import set_shard_columns
+from phantomdb.query.catalog.triggers import enable_all_triggers, enable_triggers, rename_trigger
+from phantomdb.query.catalog.work import Change, ValidateCheck, ValidateForeignKey
+from phantomdb.query.errors import (
+    FeatureNotSupported,
+    InvalidDefinition,
+    UndefinedObject,
+    UndefinedTable,
+    WrongObjectType,
+)
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

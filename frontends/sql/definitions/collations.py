@@ -6,17 +6,17 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.collations import create_collation, locale_of_system
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, name_in, only, option_flag, option_text, options
+from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.collations import create_collation, locale_of_system
+from phantomdb.query.errors import (
     FeatureNotSupported,
     InvalidObjectDefinition,
     InvalidParameterValue,
     SyntaxFailure,
 )
-from phantomdb.core.types import Collation
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, name_in, only, option_flag, option_text, options
-from phantomdb.frontends.sql.definitions.steps import DdlContext
-from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.types import Collation
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -11,27 +11,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core.catalog import alteration
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.definition import without_null_default
-from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.objects import Check, Column, Index, IndexColumn, StoredExpression, Table
-from phantomdb.core.catalog.partitions.definition import require_free_column
-from phantomdb.core.catalog.triggers import uses_column
-from phantomdb.core.catalog.types.domains import default_of, with_domain_checks, without_domain_checks
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
-    DatatypeMismatch,
-    DependentObjects,
-    FeatureNotSupported,
-    InvalidDefinition,
-    QueryError,
-    UndefinedObject,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, is_serial, name_of_type, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -41,6 +20,27 @@ from phantomdb.frontends.sql.definitions.nodes import Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.resolving.rebinding import bound_again
 from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
+from phantomdb.query import context
+from phantomdb.query.catalog import alteration
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.definition import without_null_default
+from phantomdb.query.catalog.dependencies import columns_of
+from phantomdb.query.catalog.objects import Check, Column, Index, IndexColumn, StoredExpression, Table
+from phantomdb.query.catalog.partitions.definition import require_free_column
+from phantomdb.query.catalog.triggers import uses_column
+from phantomdb.query.catalog.types.domains import default_of, with_domain_checks, without_domain_checks
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import (
+    DatatypeMismatch,
+    DependentObjects,
+    FeatureNotSupported,
+    InvalidDefinition,
+    QueryError,
+    UndefinedObject,
+)
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.values import Kind, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

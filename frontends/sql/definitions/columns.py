@@ -7,18 +7,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Literal
 
-from phantomdb.core.catalog.constraints import (
-    SELF,
-    CheckDefinition,
-    ConstraintDefinition,
-    ForeignKeyDefinition,
-    KeyDefinition,
-    ReferenceDefinition,
-)
-from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefinition
-from phantomdb.core.catalog.objects import Action, View
-from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, is_serial, stored_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -28,6 +16,18 @@ from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.storage_parameters import bind_storage
 from phantomdb.frontends.sql.syntax.extensions import MARK
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.constraints import (
+    SELF,
+    CheckDefinition,
+    ConstraintDefinition,
+    ForeignKeyDefinition,
+    KeyDefinition,
+    ReferenceDefinition,
+)
+from phantomdb.query.catalog.definition import ColumnDefinition, SequenceDefinition
+from phantomdb.query.catalog.objects import Action, View
+from phantomdb.query.errors import FeatureNotSupported, SyntaxFailure
+from phantomdb.query.values import Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -8,13 +8,6 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core.access.roles import require_role
-from phantomdb.core.catalog.alteration import set_comment
-from phantomdb.core.catalog.objects import CatalogObject, Check, ForeignKey, Index, Table, Trigger, View
-from phantomdb.core.catalog.sharding import clause_in_comment, set_shard_columns
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import UndefinedColumn, UndefinedObject, WrongObjectType
-from phantomdb.core.roles import BUILT_IN
 from phantomdb.frontends.sql.definitions.alterations import find_index
 from phantomdb.frontends.sql.definitions.domains import find_domain
 from phantomdb.frontends.sql.definitions.extensions import FOR_DIAGNOSIS, is_only_noted
@@ -22,6 +15,13 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of, 
 from phantomdb.frontends.sql.definitions.objects import classes_of, find_object
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of, text_of
+from phantomdb.query.access.roles import require_role
+from phantomdb.query.catalog.alteration import set_comment
+from phantomdb.query.catalog.objects import CatalogObject, Check, ForeignKey, Index, Table, Trigger, View
+from phantomdb.query.catalog.sharding import clause_in_comment, set_shard_columns
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import UndefinedColumn, UndefinedObject, WrongObjectType
+from phantomdb.query.roles import BUILT_IN
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -8,22 +8,22 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.dependencies import parts as parts_of
-from phantomdb.core.catalog.kinds.renaming import replace_object
-from phantomdb.core.catalog.names import checked as checked_name
-from phantomdb.core.catalog.types.composites import columns_with, convert_column, obstacle_to_storing
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, type_of
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
+from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.query.catalog.dependencies import parts as parts_of
+from phantomdb.query.catalog.kinds.renaming import replace_object
+from phantomdb.query.catalog.names import checked as checked_name
+from phantomdb.query.catalog.types.composites import columns_with, convert_column, obstacle_to_storing
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import (
     DuplicateColumn,
     FeatureNotSupported,
     InvalidDefinition,
     UndefinedColumn,
     UndefinedObject,
 )
-from phantomdb.core.values import Composite, Type
-from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, type_of
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
-from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.query.values import Composite, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

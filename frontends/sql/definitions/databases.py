@@ -8,16 +8,18 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core.access.owners import with_owner
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.collations import default_collation
-from phantomdb.core.catalog.definition import create_database
-from phantomdb.core.catalog.kinds.dropping import drop_objects
-from phantomdb.core.catalog.objects import Database
-from phantomdb.core.catalog.templates import copy_database
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.definitions.nodes import connection_limit, only, option_text, options
+from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.query import context
+from phantomdb.query.access.owners import with_owner
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.collations import default_collation
+from phantomdb.query.catalog.definition import create_database
+from phantomdb.query.catalog.kinds.dropping import drop_objects
+from phantomdb.query.catalog.objects import Database
+from phantomdb.query.catalog.templates import copy_database
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import (
     DependentObjects,
     FeatureNotSupported,
     InsufficientPrivilege,
@@ -25,10 +27,8 @@ from phantomdb.core.errors.statements import (
     InvalidParameterValue,
     UndefinedDatabase,
 )
-from phantomdb.core.roles import Role
-from phantomdb.core.types import Collation
-from phantomdb.frontends.sql.definitions.nodes import connection_limit, only, option_text, options
-from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.query.roles import Role
+from phantomdb.query.types import Collation
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -158,7 +158,7 @@ def bind_drop_database(ddl: DdlContext, node: pg.DropdbStmt) -> None:
 
 def _dropped(database: Database, catalog: Catalog, *, is_forced: bool) -> Change:
     """Raises ObjectInUse if the database has other sessions, unless it `is_forced` to end them."""
-    from phantomdb.core.activity.views import Viewer
+    from phantomdb.query.activity.views import Viewer
 
     if (caller := context.caller()) is not None:
         session = caller[0]

@@ -7,27 +7,27 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.access.usages import type_usage
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import VALUE_ID, Check, Domain
-from phantomdb.core.catalog.types.domains import add_check as add_domain_check
-from phantomdb.core.catalog.types.domains import create_domain
-from phantomdb.core.catalog.types.domains import drop_check as drop_domain_check
-from phantomdb.core.catalog.types.domains import drop_not_null as drop_domain_not_null
-from phantomdb.core.catalog.types.domains import rename_check as rename_domain_check
-from phantomdb.core.catalog.types.domains import set_default as set_domain_default
-from phantomdb.core.catalog.types.domains import set_not_null as set_domain_not_null
-from phantomdb.core.catalog.types.domains import users as columns_of_domain
-from phantomdb.core.catalog.types.domains import validate as validate_domain
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import SyntaxFailure, UndefinedObject
-from phantomdb.core.plans import plan
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.access.usages import type_usage
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import VALUE_ID, Check, Domain
+from phantomdb.query.catalog.types.domains import add_check as add_domain_check
+from phantomdb.query.catalog.types.domains import create_domain
+from phantomdb.query.catalog.types.domains import drop_check as drop_domain_check
+from phantomdb.query.catalog.types.domains import drop_not_null as drop_domain_not_null
+from phantomdb.query.catalog.types.domains import rename_check as rename_domain_check
+from phantomdb.query.catalog.types.domains import set_default as set_domain_default
+from phantomdb.query.catalog.types.domains import set_not_null as set_domain_not_null
+from phantomdb.query.catalog.types.domains import users as columns_of_domain
+from phantomdb.query.catalog.types.domains import validate as validate_domain
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import SyntaxFailure, UndefinedObject
+from phantomdb.query.plans import plan
+from phantomdb.query.values import Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

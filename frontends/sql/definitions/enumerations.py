@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.types.enumerations import add_label, create_enumeration, rename_label
-from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedObject, WrongObjectType
-from phantomdb.core.values import Enumeration
 from phantomdb.frontends.sql.definitions.composites import find_composite
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.types.enumerations import add_label, create_enumeration, rename_label
+from phantomdb.query.errors import InvalidParameterValue, UndefinedObject, WrongObjectType
+from phantomdb.query.values import Enumeration
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -1,4 +1,4 @@
-"""Exclusion constraints in CREATE TABLE and ALTER TABLE. core/tables/exclusions.py enforces them.
+"""Exclusion constraints in CREATE TABLE and ALTER TABLE. query/tables/exclusions.py enforces them.
 
 [CONSTRAINT name] EXCLUDE [USING method] (part WITH operator, ...) [INCLUDE (column, ...)] [WITH (option, ...)]
     [WHERE (condition)] [DEFERRABLE [INITIALLY DEFERRED]]
@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.constraints import ConstraintDefinition, IndexDefinition, columns_named
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import bind_constraint, timing_of
 from phantomdb.frontends.sql.definitions.nodes import Written, only, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.storage_parameters import bind_storage
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.constraints import ConstraintDefinition, IndexDefinition, columns_named
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.errors import FeatureNotSupported
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -14,24 +14,24 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, OLD, OPERATION, Column, Function, StoredExpression, Table
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidObjectDefinition
-from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.registry import Volatility
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import is_untyped
-from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.plans.facts import ROUTINE, facts, is_immutable_cast
-from phantomdb.core.plans.rewrite import transform, walk
-from phantomdb.core.values import ANY, NUMERIC, TEXT, Kind, Type, Value
-from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.routines.inlining import inlined, versioned
+from phantomdb.query._ext.rows.row_expressions import EvaluationContext
+from phantomdb.query.catalog.dependencies import columns_of
+from phantomdb.query.catalog.objects import FLEXIBLE_FIELDS, OLD, OPERATION, Column, Function, StoredExpression, Table
+from phantomdb.query.errors import FeatureNotSupported, InvalidObjectDefinition
+from phantomdb.query.functions.properties import Operation
+from phantomdb.query.functions.registry import Volatility
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import is_untyped
+from phantomdb.query.plans.evaluate import compile_expression
+from phantomdb.query.plans.facts import ROUTINE, facts, is_immutable_cast
+from phantomdb.query.plans.rewrite import transform, walk
+from phantomdb.query.values import ANY, NUMERIC, TEXT, Kind, Type, Value
+from phantomdb.query.values.coercion import without_parameters
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.definitions.nodes import Written
@@ -222,7 +222,7 @@ def _stored(
 
 
 def _is_immutable_python(call: plan.Call) -> bool:
-    from phantomdb.core.python_functions.declarations import declaration_named
+    from phantomdb.query.python_functions.declarations import declaration_named
 
     declaration = declaration_named(call.name)
     return declaration is not None and declaration.volatility is Volatility.IMMUTABLE

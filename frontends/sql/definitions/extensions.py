@@ -1,6 +1,6 @@
 """CREATE EXTENSION and ALTER EXTENSION.
 
-An extension that is always there (core/catalog/extensions.py) works whatever the options of these statements say. So
+An extension that is always there (query/catalog/extensions.py) works whatever the options of these statements say. So
 a mistake in them gives a notice, where another extension gives PostgreSQL's error.
 """
 
@@ -9,10 +9,12 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.definition import install_extension, note_extension
-from phantomdb.core.catalog.extensions import EXTENSIONS
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, TEMPORARY_SCHEMA
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.definitions.nodes import only, option_flag, option_text, options
+from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.query.catalog.definition import install_extension, note_extension
+from phantomdb.query.catalog.extensions import EXTENSIONS
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, TEMPORARY_SCHEMA
+from phantomdb.query.errors import (
     DuplicateObject,
     FeatureNotSupported,
     InvalidParameterValue,
@@ -20,9 +22,7 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     UndefinedSchema,
 )
-from phantomdb.core.query.notices import warning
-from phantomdb.frontends.sql.definitions.nodes import only, option_flag, option_text, options
-from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.query.notices import warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

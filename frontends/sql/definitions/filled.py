@@ -7,22 +7,22 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog import alteration
-from phantomdb.core.catalog.alteration import drop_expression, drop_identity, identity_column, set_column
-from phantomdb.core.catalog.catalog import Catalog, relation_named
-from phantomdb.core.catalog.definition import SequenceDefinition
-from phantomdb.core.catalog.objects import Column, Sequence, StoredExpression
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.text.quoting import quote_ident, quote_literal
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import Kind
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.columns import IDENTITIES
 from phantomdb.frontends.sql.definitions.nodes import column_of
 from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, altered, sequence_options
 from phantomdb.frontends.sql.definitions.steps import DdlContext, Restart
+from phantomdb.query.catalog import alteration
+from phantomdb.query.catalog.alteration import drop_expression, drop_identity, identity_column, set_column
+from phantomdb.query.catalog.catalog import Catalog, relation_named
+from phantomdb.query.catalog.definition import SequenceDefinition
+from phantomdb.query.catalog.objects import Column, Sequence, StoredExpression
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.functions.properties import Operation
+from phantomdb.query.functions.text.quoting import quote_ident, quote_literal
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.values import Kind
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

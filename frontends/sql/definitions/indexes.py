@@ -16,7 +16,8 @@ stands for each object in it; `(doc -> 'a' -> 'b')` and `(doc ->> 'a')` are ordi
 arrays. CONCURRENTLY has no effect, since building an index never blocks writers. INCLUDE is kept in the definition and
 has no other effect: queries read the other columns from the row.
 
-The method after USING and the operator classes decide which IndexMethod keeps the entries: core/indexes/registry.py."""
+The method after USING and the operator classes decide which IndexMethod keeps the entries:
+query/indexes/registry.py."""
 
 from __future__ import annotations
 
@@ -25,27 +26,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.rows.row_expressions import interval_key
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.constraints import IndexDefinition, columns_named, create_index
-from phantomdb.core.catalog.names import for_relation as name_for_relation
-from phantomdb.core.catalog.names import index_columns as index_column_names
-from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, IndexColumn, Table
-from phantomdb.core.catalog.system.expressions import string_text
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    QueryError,
-    UndefinedColumn,
-    UndefinedObject,
-    WrongObjectType,
-)
-from phantomdb.core.functions.text.quoting import quote_ident
-from phantomdb.core.indexes.formats import check_index
-from phantomdb.core.indexes.registry import checked_options, has_index_method
-from phantomdb.core.plans import plan
-from phantomdb.core.values import JSON_TEXT, Kind
-from phantomdb.core.values.intervals import read_interval
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import (
     QualifiedName,
@@ -58,6 +38,27 @@ from phantomdb.frontends.sql.definitions.nodes import (
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.storage_parameters import bind_storage
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+from phantomdb.query._ext.rows.row_expressions import interval_key
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.constraints import IndexDefinition, columns_named, create_index
+from phantomdb.query.catalog.names import for_relation as name_for_relation
+from phantomdb.query.catalog.names import index_columns as index_column_names
+from phantomdb.query.catalog.objects import FLEXIBLE_FIELDS, IndexColumn, Table
+from phantomdb.query.catalog.system.expressions import string_text
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import (
+    FeatureNotSupported,
+    QueryError,
+    UndefinedColumn,
+    UndefinedObject,
+    WrongObjectType,
+)
+from phantomdb.query.functions.text.quoting import quote_ident
+from phantomdb.query.indexes.formats import check_index
+from phantomdb.query.indexes.registry import checked_options, has_index_method
+from phantomdb.query.plans import plan
+from phantomdb.query.values import JSON_TEXT, Kind
+from phantomdb.query.values.intervals import read_interval
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -7,21 +7,21 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.access.guard import guard_for_views
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import tables_of
-from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.rewrite import renumbered
-from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only
 from phantomdb.frontends.sql.definitions.steps import Clear, DdlContext, Fill
 from phantomdb.frontends.sql.definitions.tables import bind_create_as
 from phantomdb.frontends.sql.definitions.views import view_definition, with_query_anew
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.access.guard import guard_for_views
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.dependencies import tables_of
+from phantomdb.query.catalog.objects import Table, View
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import DependentObjects, FeatureNotSupported
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.rewrite import renumbered
+from phantomdb.query.roles import Role
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -12,11 +12,11 @@ import re
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Function, Table, View
-from phantomdb.core.catalog.references import relations
-from phantomdb.core.frontends import frontend
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Function, Table, View
+from phantomdb.query.catalog.references import relations
+from phantomdb.query.plugins import frontend
 
 
 def with_fields_kept(ddl: DdlContext, catalog: Catalog, table: int, name: str) -> Catalog:

@@ -12,8 +12,6 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core.catalog.objects import Column, StoredExpression, Table
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn
 from phantomdb.frontends.sql.syntax.parse import (
     Statement,
     location_of,
@@ -21,6 +19,8 @@ from phantomdb.frontends.sql.syntax.parse import (
     path_in,
     text_of,
 )
+from phantomdb.query.catalog.objects import Column, StoredExpression, Table
+from phantomdb.query.errors import FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.names import Names

@@ -1,16 +1,25 @@
-"""DROP, RENAME TO, SET SCHEMA and OWNER TO of whole objects, for every kind of core/catalog/kinds."""
+"""DROP, RENAME TO, SET SCHEMA and OWNER TO of whole objects, for every kind of query/catalog/kinds."""
 
 from __future__ import annotations
 
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.catalog import Relation
-from phantomdb.core.catalog.constraints import drop_index
-from phantomdb.core.catalog.kinds import KINDS
-from phantomdb.core.catalog.kinds.dropping import drop_objects
-from phantomdb.core.catalog.kinds.renaming import move_object, rename_object
-from phantomdb.core.catalog.objects import (
+from phantomdb.frontends.sql.access.owners import bind_owner_to
+from phantomdb.frontends.sql.definitions.alterations import bind_rename_part, find, find_index, is_index
+from phantomdb.frontends.sql.definitions.extensions import forget_noted, move_extension
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
+from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.partitions.statements import drop_partition
+from phantomdb.frontends.sql.routines.definitions import existing_function
+from phantomdb.frontends.sql.routines.triggers import drop_triggers
+from phantomdb.frontends.sql.syntax.parse import names_of, text_of
+from phantomdb.query.catalog.catalog import Relation
+from phantomdb.query.catalog.constraints import drop_index
+from phantomdb.query.catalog.kinds import KINDS
+from phantomdb.query.catalog.kinds.dropping import drop_objects
+from phantomdb.query.catalog.kinds.renaming import move_object, rename_object
+from phantomdb.query.catalog.objects import (
     TEMPORARY_SCHEMA,
     CatalogObject,
     Database,
@@ -22,23 +31,14 @@ from phantomdb.core.catalog.objects import (
     SearchConfiguration,
     Table,
 )
-from phantomdb.core.catalog.partitions.tree import partition_of
-from phantomdb.core.errors.statements import (
+from phantomdb.query.catalog.partitions.tree import partition_of
+from phantomdb.query.errors import (
     FeatureNotSupported,
     UndefinedFunction,
     UndefinedObject,
     UndefinedSchema,
     WrongObjectType,
 )
-from phantomdb.frontends.sql.access.owners import bind_owner_to
-from phantomdb.frontends.sql.definitions.alterations import bind_rename_part, find, find_index, is_index
-from phantomdb.frontends.sql.definitions.extensions import forget_noted, move_extension
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
-from phantomdb.frontends.sql.definitions.steps import DdlContext
-from phantomdb.frontends.sql.partitions.statements import drop_partition
-from phantomdb.frontends.sql.routines.definitions import existing_function
-from phantomdb.frontends.sql.routines.triggers import drop_triggers
-from phantomdb.frontends.sql.syntax.parse import names_of, text_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.types.ranges import create_range
-from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, WrongObjectType
-from phantomdb.core.plans.collations import with_default
-from phantomdb.core.values import Type
-from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.types.ranges import create_range
+from phantomdb.query.errors import FeatureNotSupported, SyntaxFailure, WrongObjectType
+from phantomdb.query.plans.collations import with_default
+from phantomdb.query.values import Type
+from phantomdb.query.values.coercion import without_parameters
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

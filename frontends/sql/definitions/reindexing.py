@@ -5,24 +5,24 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core import context
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import parts as parts_of
-from phantomdb.core.catalog.objects import Index, Table
-from phantomdb.core.catalog.partitions.tree import root_of
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import UndefinedObject, UndefinedTable
-from phantomdb.core.indexes import stems
-from phantomdb.core.indexes.formats import outdated, rebuilt
-from phantomdb.core.indexes.registry import method_of
-from phantomdb.core.plans import plan
-from phantomdb.core.query.notices import warning
 from phantomdb.core.storage.limits import FORMAT_VERSION
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.partitions.statements import find_shown_index
 from phantomdb.frontends.sql.routines.replacing import reindexed
+from phantomdb.query import context
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.dependencies import parts as parts_of
+from phantomdb.query.catalog.objects import Index, Table
+from phantomdb.query.catalog.partitions.tree import root_of
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import UndefinedObject, UndefinedTable
+from phantomdb.query.indexes import stems
+from phantomdb.query.indexes.formats import outdated, rebuilt
+from phantomdb.query.indexes.registry import method_of
+from phantomdb.query.notices import warning
+from phantomdb.query.plans import plan
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from phantomdb.core.access.usages import type_usage
-from phantomdb.core.catalog.objects import Column, Table
-from phantomdb.core.catalog.system.oids import id_of
-from phantomdb.core.catalog.system.origins import origins
 from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of
+from phantomdb.query.access.usages import type_usage
+from phantomdb.query.catalog.objects import Column, Table
+from phantomdb.query.catalog.system.oids import id_of
+from phantomdb.query.catalog.system.origins import origins
 
 if TYPE_CHECKING:
-    from phantomdb.core.access.rights import Rights
-    from phantomdb.core.plans import plan
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.access.rights import Rights
+    from phantomdb.query.plans import plan
 
 
 def columns_of_domains(names: Names, node: pg.Node, query: plan.Query) -> dict[int, Column]:

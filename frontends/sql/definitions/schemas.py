@@ -5,17 +5,17 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from phantomdb.core.access.owners import with_owner
-from phantomdb.core.access.roles import ADMINS, require_role
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.definition import create_schema
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidDefinition, InvalidSchemaDefinition
-from phantomdb.core.roles import BUILT_IN, OWNER
 from phantomdb.frontends.sql.access.roles import current_role, name_of, role_in
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import DdlContext, Nested
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query.access.owners import with_owner
+from phantomdb.query.access.roles import ADMINS, require_role
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.definition import create_schema
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import FeatureNotSupported, InvalidDefinition, InvalidSchemaDefinition
+from phantomdb.query.roles import BUILT_IN, OWNER
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

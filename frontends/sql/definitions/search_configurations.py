@@ -7,14 +7,18 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.catalog import names as catalog_names
-from phantomdb.core.catalog.alteration import can_change_in_place
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import index_columns_of, parts, with_parts_replaced
-from phantomdb.core.catalog.objects import Column, SearchConfiguration, Table
-from phantomdb.core.catalog.types.replaced_values import replace_by_rewriting, replace_in_place
-from phantomdb.core.catalog.work import Change, RowWork
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, name_in, only, options
+from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.routines.replacing import with_changed_indexes
+from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog import names as catalog_names
+from phantomdb.query.catalog.alteration import can_change_in_place
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.dependencies import index_columns_of, parts, with_parts_replaced
+from phantomdb.query.catalog.objects import Column, SearchConfiguration, Table
+from phantomdb.query.catalog.types.replaced_values import replace_by_rewriting, replace_in_place
+from phantomdb.query.catalog.work import Change, RowWork
+from phantomdb.query.errors import (
     FeatureNotSupported,
     InvalidObjectDefinition,
     InvalidParameterValue,
@@ -22,16 +26,12 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     UniqueViolation,
 )
-from phantomdb.core.functions.text.quoting import quote_ident
-from phantomdb.core.plans import plan
-from phantomdb.core.text_search import tokens
-from phantomdb.core.text_search.configurations import NAMES, UNACCENT, bare_name, configuration, dictionary
-from phantomdb.core.text_search.oids import PARSER
-from phantomdb.core.values import Type
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, name_in, only, options
-from phantomdb.frontends.sql.definitions.steps import DdlContext
-from phantomdb.frontends.sql.routines.replacing import with_changed_indexes
-from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.functions.text.quoting import quote_ident
+from phantomdb.query.plans import plan
+from phantomdb.query.text_search import tokens
+from phantomdb.query.text_search.configurations import NAMES, UNACCENT, bare_name, configuration, dictionary
+from phantomdb.query.text_search.oids import PARSER
+from phantomdb.query.values import Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct, field
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.definition import SequenceDefinition, alter_sequence, with_sequence_type
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, SyntaxFailure
-from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.definitions.nodes import option_integer, options
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.definition import SequenceDefinition, alter_sequence, with_sequence_type
+from phantomdb.query.errors import FeatureNotSupported, InvalidParameterValue, SyntaxFailure
+from phantomdb.query.values import Kind, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.sharding import set_shard_columns
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.frontends.sql.syntax.extensions import SHARD_KEY
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.sharding import set_shard_columns
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import FeatureNotSupported
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

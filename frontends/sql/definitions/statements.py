@@ -21,32 +21,6 @@ from typing import TYPE_CHECKING, Any, cast
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.definition import SequenceDefinition, create_sequence
-from phantomdb.core.catalog.dependencies import tables_of
-from phantomdb.core.catalog.functions import user_of_temporary
-from phantomdb.core.catalog.names import MAX_NAME_BYTES
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Sequence, Table, View
-from phantomdb.core.catalog.partitions.definition import emptied
-from phantomdb.core.catalog.partitions.tree import partition_of, partitioning_of
-from phantomdb.core.catalog.row_types import with_row_types_followed
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    QueryError,
-    SyntaxFailure,
-    UndefinedParameter,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.notices import Notice
-from phantomdb.core.query.result import Result
-from phantomdb.core.roles import Role
-from phantomdb.core.tables.row_triggers import fire_for_truncate
-from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.core.values import BIGINT
 from phantomdb.frontends.sql._ext.passed_values import TypedValues, parameter_values, passed_types
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.binders import Running
@@ -71,6 +45,32 @@ from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_crea
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types
 from phantomdb.frontends.sql.partitions import statements as partitions
 from phantomdb.frontends.sql.syntax.parse import Statement, kind_of, part
+from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.definition import SequenceDefinition, create_sequence
+from phantomdb.query.catalog.dependencies import tables_of
+from phantomdb.query.catalog.functions import user_of_temporary
+from phantomdb.query.catalog.names import MAX_NAME_BYTES
+from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Sequence, Table, View
+from phantomdb.query.catalog.partitions.definition import emptied
+from phantomdb.query.catalog.partitions.tree import partition_of, partitioning_of
+from phantomdb.query.catalog.row_types import with_row_types_followed
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import (
+    FeatureNotSupported,
+    QueryError,
+    SyntaxFailure,
+    UndefinedParameter,
+    WrongObjectType,
+)
+from phantomdb.query.notices import Notice
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.result import Result
+from phantomdb.query.roles import Role
+from phantomdb.query.tables.row_triggers import fire_for_truncate
+from phantomdb.query.tables.rows import RowTransaction
+from phantomdb.query.values import BIGINT
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

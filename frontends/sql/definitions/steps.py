@@ -16,14 +16,14 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Owned, Table
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import InsufficientPrivilege
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import DYNAMIC, facts
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Owned, Table
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import InsufficientPrivilege
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.facts import DYNAMIC, facts
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax.parse import Statement
@@ -103,13 +103,13 @@ class DdlContext:
     def check_constants(self, definition: plan.Node | plan.Expression) -> None:
         """Raises FeatureNotSupported if a new view or policy would read a time otherwise than this session does."""
         if facts(definition).traits & DYNAMIC:
-            from phantomdb.core.plans.dynamic_comparisons import require_utc_readings
+            from phantomdb.query.plans.dynamic_comparisons import require_utc_readings
 
             require_utc_readings(definition)
 
     def require_owner(self, item: Owned) -> None:
         """Raises InsufficientPrivilege unless the session owns the object that the statement names. The session itself
-        checks what the statement changes (core/access/definitions.py)."""
+        checks what the statement changes (query/access/definitions.py)."""
         is_temporary = getattr(self.names.catalog.get(getattr(item, "schema", 0)), "name", "") == TEMPORARY_SCHEMA
         if self.rights is not None and not (is_temporary and not item.owned_by):
             self.rights.require_owner(item)

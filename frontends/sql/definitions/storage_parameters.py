@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import StorageParameters
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.frontends.sql.definitions.nodes import option_text
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import StorageParameters
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

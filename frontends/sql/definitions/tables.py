@@ -14,50 +14,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.constraints import (
-    CheckDefinition,
-    ConstraintDefinition,
-    IndexDefinition,
-    KeyDefinition,
-    add_constraint,
-    set_index_state,
-)
-from phantomdb.core.catalog.definition import (
-    ColumnDefinition,
-    SequenceDefinition,
-    TableDefinition,
-    collection,
-    create_table,
-)
-from phantomdb.core.catalog.objects import (
-    ROW_ID,
-    TEMPORARY_SCHEMA,
-    Column,
-    IndexState,
-    Schema,
-    StorageParameters,
-    StoredExpression,
-    Table,
-    View,
-)
-from phantomdb.core.catalog.partitions.shown import as_table
-from phantomdb.core.catalog.types.composites import composite_of, obstacle_to_storing
-from phantomdb.core.catalog.work import Change, EndAtCommit
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    InvalidDefinition,
-    InvalidParameterValue,
-    SyntaxFailure,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.declared_types import declared_types
-from phantomdb.core.plans.rewrite import transform
-from phantomdb.core.tables.collections import compile_validator, validator_document
-from phantomdb.core.values import RECORD, TEXT, Type, array
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -70,6 +27,49 @@ from phantomdb.frontends.sql.definitions.steps import DdlContext, Fill
 from phantomdb.frontends.sql.definitions.storage_parameters import bind_storage, with_storage
 from phantomdb.frontends.sql.partitions.clauses import partitioned
 from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of
+from phantomdb.query import context
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.constraints import (
+    CheckDefinition,
+    ConstraintDefinition,
+    IndexDefinition,
+    KeyDefinition,
+    add_constraint,
+    set_index_state,
+)
+from phantomdb.query.catalog.definition import (
+    ColumnDefinition,
+    SequenceDefinition,
+    TableDefinition,
+    collection,
+    create_table,
+)
+from phantomdb.query.catalog.objects import (
+    ROW_ID,
+    TEMPORARY_SCHEMA,
+    Column,
+    IndexState,
+    Schema,
+    StorageParameters,
+    StoredExpression,
+    Table,
+    View,
+)
+from phantomdb.query.catalog.partitions.shown import as_table
+from phantomdb.query.catalog.types.composites import composite_of, obstacle_to_storing
+from phantomdb.query.catalog.work import Change, EndAtCommit
+from phantomdb.query.errors import (
+    FeatureNotSupported,
+    InvalidDefinition,
+    InvalidParameterValue,
+    SyntaxFailure,
+    WrongObjectType,
+)
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.declared_types import declared_types
+from phantomdb.query.plans.rewrite import transform
+from phantomdb.query.tables.collections import compile_validator, validator_document
+from phantomdb.query.values import RECORD, TEXT, Type, array
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -436,7 +436,7 @@ def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
 
 
 def _with_domains(catalog: Catalog, schema: int, name: str, models: dict[int, Column]) -> Change:
-    from phantomdb.core.catalog.types.domains import with_domains_like
+    from phantomdb.query.catalog.types.domains import with_domains_like
 
     table = catalog.find([schema], name)
     assert table is not None

@@ -11,13 +11,6 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import StoredExpression, Table, Trigger
-from phantomdb.core.catalog.partitions.shown import within_same_partition
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import BOOL
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import Written
@@ -25,6 +18,13 @@ from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.resolving.rebinding import bound_again
 from phantomdb.frontends.sql.resolving.released import resolved_from_text
 from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import StoredExpression, Table, Trigger
+from phantomdb.query.catalog.partitions.shown import within_same_partition
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.values import BOOL
 
 
 def bind_when(queries: BaseQueryBinder, table: Table, written: Written) -> StoredExpression:

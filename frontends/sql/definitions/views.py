@@ -9,25 +9,6 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.definition import ViewDefinition, create_view, views_over
-from phantomdb.core.catalog.dependencies import require_cascade, tables_of
-from phantomdb.core.catalog.kinds.dropping import drop_objects
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table, View
-from phantomdb.core.catalog.triggers import table_for
-from phantomdb.core.catalog.views import is_updatable, with_default
-from phantomdb.core.catalog.work import Change, RebindView, RowWork
-from phantomdb.core.errors.statements import (
-    DependentObjects,
-    FeatureNotSupported,
-    GroupingError,
-    InvalidColumnReference,
-    InvalidParameterValue,
-    QueryError,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.rewrite import references, renumbered, transform, walk
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.from_clause import read_as_of, read_through
@@ -46,6 +27,25 @@ from phantomdb.frontends.sql.definitions.nodes import (
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import free_name
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of, names_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.definition import ViewDefinition, create_view, views_over
+from phantomdb.query.catalog.dependencies import require_cascade, tables_of
+from phantomdb.query.catalog.kinds.dropping import drop_objects
+from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Table, View
+from phantomdb.query.catalog.triggers import table_for
+from phantomdb.query.catalog.views import is_updatable, with_default
+from phantomdb.query.catalog.work import Change, RebindView, RowWork
+from phantomdb.query.errors import (
+    DependentObjects,
+    FeatureNotSupported,
+    GroupingError,
+    InvalidColumnReference,
+    InvalidParameterValue,
+    QueryError,
+)
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.rewrite import references, renumbered, transform, walk
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -175,8 +175,8 @@ def view_definition(
     """Binds the query of a view. `is_kept`: the view exists, and keeps to `columns` if an earlier release's `*` means
     more by now. `is_roles`: a role owns it, so that its rights on the views in it count. Raises InvalidColumnReference,
     and all errors of queries."""
-    from phantomdb.core.catalog.resolved.printer import Style, printed  # a start does not need these
     from phantomdb.frontends.sql.resolving.resolver import resolve
+    from phantomdb.query.catalog.resolved.printer import Style, printed  # a start does not need these
 
     names, node = queries.names, written.node
     used, before, has_rights = names.used, (names.keeps_views, names.runs_as), is_invoker or is_roles
@@ -318,8 +318,8 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
 
 def _bound_again(names: Names, catalog: Catalog, view: View) -> ViewDefinition:
     """Binds the query of a view again. `names`: from before the change that makes this necessary."""
-    from phantomdb.core.catalog.resolved.printer import Style, printed
     from phantomdb.frontends.sql.resolving.released import resolved_from_text
+    from phantomdb.query.catalog.resolved.printer import Style, printed
 
     if (resolved := view.resolved or resolved_from_text(names.catalog, view, view)) is None:
         raise DependentObjects("the text that an earlier release has stored for it no longer binds; create it again")

@@ -11,14 +11,6 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.definition import views_over
-from phantomdb.core.catalog.dependencies import parts
-from phantomdb.core.catalog.objects import StoredExpression, Table, View
-from phantomdb.core.catalog.partitions.shown import within_same_partition
-from phantomdb.core.catalog.resolved import ColumnName, Qualifier, Resolved
-from phantomdb.core.catalog.work import Change, RebindView
-from phantomdb.core.errors.statements import DependentObjects, QueryError
 from phantomdb.frontends.sql.access.policy_conditions import bind_condition
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -27,6 +19,14 @@ from phantomdb.frontends.sql.definitions.trigger_conditions import with_conditio
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.resolving.rebinding import bound_again
 from phantomdb.frontends.sql.resolving.released import resolved_from_text
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.definition import views_over
+from phantomdb.query.catalog.dependencies import parts
+from phantomdb.query.catalog.objects import StoredExpression, Table, View
+from phantomdb.query.catalog.partitions.shown import within_same_partition
+from phantomdb.query.catalog.resolved import ColumnName, Qualifier, Resolved
+from phantomdb.query.catalog.work import Change, RebindView
+from phantomdb.query.errors import DependentObjects, QueryError
 
 
 def with_whole_rows_followed(

@@ -24,17 +24,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import only_reads
-from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.explain.trees import ExplainedNode, Operators, Tree, groups_of, of_rows
-from phantomdb.core.query.query_executor import Profile
-from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.support import traffic
-from phantomdb.core.values import JSON, TEXT
 from phantomdb.frontends.sql._ext.passed_values import fast_key, parameter_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
@@ -43,6 +33,16 @@ from phantomdb.frontends.sql.settings import options_of
 from phantomdb.frontends.sql.settings.checks import is_true
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of
 from phantomdb.frontends.sql.utility.prepared import prepared_call
+from phantomdb.query import context
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.errors import FeatureNotSupported, InvalidParameterValue
+from phantomdb.query.explain.trees import ExplainedNode, Operators, Tree, groups_of, of_rows
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.facts import only_reads
+from phantomdb.query.plans.rewrite import walk
+from phantomdb.query.query_executor import Profile
+from phantomdb.query.result import Result, result_of
+from phantomdb.query.values import JSON, TEXT
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -225,7 +225,7 @@ def _query(
         else:
             shown = of_rows(row_plan.summary, is_measured=False)
     if distributed is not None:
-        from phantomdb.core.query.explain.fragments import add_fragments
+        from phantomdb.query.explain.fragments import add_fragments
 
         add_fragments(shown, distributed, tree)
     return shown, is_for_rows

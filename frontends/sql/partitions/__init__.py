@@ -1,4 +1,4 @@
-"""Partitioned tables in SQL; core/catalog/partitions says how they are stored.
+"""Partitioned tables in SQL; query/catalog/partitions says how they are stored.
 
 clauses.py        PARTITION BY and FOR VALUES
 statements.py     PARTITION OF, ATTACH and DETACH, and other definitions that name a partition

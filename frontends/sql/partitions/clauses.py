@@ -7,24 +7,24 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.objects import Bound, Partitioning, StoredExpression, Table
-from phantomdb.core.catalog.partitions.bounds import DEFAULT as DEFAULT_BOUND
-from phantomdb.core.catalog.partitions.bounds import MAXVALUE, MINVALUE
-from phantomdb.core.catalog.partitions.definition import in_step, require_key
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.nodes import Written, column_of
+from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+from phantomdb.query.catalog.objects import Bound, Partitioning, StoredExpression, Table
+from phantomdb.query.catalog.partitions.bounds import DEFAULT as DEFAULT_BOUND
+from phantomdb.query.catalog.partitions.bounds import MAXVALUE, MINVALUE
+from phantomdb.query.catalog.partitions.definition import in_step, require_key
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import (
     DatatypeMismatch,
     FeatureNotSupported,
     InvalidDefinition,
     InvalidObjectDefinition,
 )
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.collations import under, with_default
-from phantomdb.core.values import Type
-from phantomdb.frontends.sql.definitions import expressions as x
-from phantomdb.frontends.sql.definitions.nodes import Written, column_of
-from phantomdb.frontends.sql.definitions.steps import DdlContext
-from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.collations import under, with_default
+from phantomdb.query.values import Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

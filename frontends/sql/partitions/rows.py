@@ -5,20 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core.catalog.catalog import Catalog, Relation
-from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.catalog.partitions.bounds import condition_of as partition_condition
-from phantomdb.core.catalog.partitions.routing import Router
-from phantomdb.core.catalog.partitions.tree import descendants, partitioning_of, root_of
-from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported
-from phantomdb.core.files.values import Batch, RowInErrors
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.plans.facts import facts
-from phantomdb.core.plans.rewrite import transform
-from phantomdb.core.values import OID, Type, Value
+from phantomdb.query._ext.rows.row_expressions import EvaluationContext
+from phantomdb.query.catalog.catalog import Catalog, Relation
+from phantomdb.query.catalog.objects import Table, View
+from phantomdb.query.catalog.partitions.bounds import condition_of as partition_condition
+from phantomdb.query.catalog.partitions.routing import Router
+from phantomdb.query.catalog.partitions.tree import descendants, partitioning_of, root_of
+from phantomdb.query.catalog.system.oids import oid
+from phantomdb.query.errors import CheckViolation, FeatureNotSupported
+from phantomdb.query.files.values import Batch, RowInErrors
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.evaluate import compile_expression
+from phantomdb.query.plans.facts import facts
+from phantomdb.query.plans.rewrite import transform
+from phantomdb.query.values import OID, Type, Value
 
 
 def table_oid(catalog: Catalog, number: int, columns: Sequence[plan.Expression]) -> plan.Expression:

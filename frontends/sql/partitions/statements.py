@@ -13,11 +13,20 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.constraints import require_same_life
-from phantomdb.core.catalog.objects import ROW_ID, Partitioning, StorageParameters, StoredExpression, Table
-from phantomdb.core.catalog.partitions import definition
-from phantomdb.core.catalog.partitions.definition import (
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.definitions.expressions import plan_column
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of
+from phantomdb.frontends.sql.definitions.sharding import sharding_action
+from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, DdlContext
+from phantomdb.frontends.sql.definitions.tables import ending, with_constraints
+from phantomdb.frontends.sql.definitions.views import with_views_over
+from phantomdb.frontends.sql.partitions.clauses import bind_bound, partitioned
+from phantomdb.frontends.sql.syntax.parse import names_of, path_in
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.constraints import require_same_life
+from phantomdb.query.catalog.objects import ROW_ID, Partitioning, StorageParameters, StoredExpression, Table
+from phantomdb.query.catalog.partitions import definition
+from phantomdb.query.catalog.partitions.definition import (
     altered,
     attach,
     declarations_of,
@@ -28,12 +37,12 @@ from phantomdb.core.catalog.partitions.definition import (
     with_inheriting_table_for,
     with_table_for,
 )
-from phantomdb.core.catalog.partitions.tree import partition_of, partitioning_of, root_of
-from phantomdb.core.catalog.sharding import is_sharded_by_partitions, set_shard_columns, shard_names
-from phantomdb.core.catalog.system.members import IndexEntry
-from phantomdb.core.catalog.system.objects import directory
-from phantomdb.core.catalog.work import Change, TransferRows
-from phantomdb.core.errors.statements import (
+from phantomdb.query.catalog.partitions.tree import partition_of, partitioning_of, root_of
+from phantomdb.query.catalog.sharding import is_sharded_by_partitions, set_shard_columns, shard_names
+from phantomdb.query.catalog.system.members import IndexEntry
+from phantomdb.query.catalog.system.objects import directory
+from phantomdb.query.catalog.work import Change, TransferRows
+from phantomdb.query.errors import (
     DependentObjects,
     DuplicateTable,
     FeatureNotSupported,
@@ -42,16 +51,7 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.core.values import with_documents
-from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.definitions.expressions import plan_column
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of
-from phantomdb.frontends.sql.definitions.sharding import sharding_action
-from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, DdlContext
-from phantomdb.frontends.sql.definitions.tables import ending, with_constraints
-from phantomdb.frontends.sql.definitions.views import with_views_over
-from phantomdb.frontends.sql.partitions.clauses import bind_bound, partitioned
-from phantomdb.frontends.sql.syntax.parse import names_of, path_in
+from phantomdb.query.values import with_documents
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

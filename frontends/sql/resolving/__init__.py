@@ -1,4 +1,4 @@
-"""Makes the resolved form of a definition (core/catalog/resolved/) from the binder's notes.
+"""Makes the resolved form of a definition (query/catalog/resolved/) from the binder's notes.
 
 meanings.py     the notes
 edits.py        puts pieces in the place of tokens

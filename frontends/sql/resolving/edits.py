@@ -7,10 +7,10 @@ from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.text.parse_trees import are_alike
-from phantomdb.core.catalog.resolved import Piece
-from phantomdb.core.support.long_calls import check_call
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of, nodes_in, part
+from phantomdb.query._ext.text.parse_trees import are_alike
+from phantomdb.query.catalog.resolved import Piece
+from phantomdb.query.support.long_calls import check_call
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

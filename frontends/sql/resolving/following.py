@@ -11,13 +11,13 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog, changed_part, scope_of
-from phantomdb.core.catalog.kinds.dependencies import BY_NAME, mentioning
-from phantomdb.core.catalog.objects import CatalogObject, Domain, Extension, Function, Schema, Table, View
-from phantomdb.core.catalog.resolved.holders import Holder, with_holders
-from phantomdb.core.catalog.resolved.printer import Style, body_text, columns_of, printed
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.values import Composite, Enumeration
+from phantomdb.query.catalog.catalog import Catalog, changed_part, scope_of
+from phantomdb.query.catalog.kinds.dependencies import BY_NAME, mentioning
+from phantomdb.query.catalog.objects import CatalogObject, Domain, Extension, Function, Schema, Table, View
+from phantomdb.query.catalog.resolved.holders import Holder, with_holders
+from phantomdb.query.catalog.resolved.printer import Style, body_text, columns_of, printed
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.values import Composite, Enumeration
 
 Owner = Table | View | Domain | Function
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Generic, TypeVar
 
-from phantomdb.core.catalog.objects import SchemaObject
-from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.binding.scope import Scope
+from phantomdb.query.catalog.objects import SchemaObject
+from phantomdb.query.plans import plan
 
 T = TypeVar("T")
 

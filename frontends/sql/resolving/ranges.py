@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog import resolved as r
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import OLD, Function
-from phantomdb.core.catalog.resolved.printer import columns_of, path_of
-from phantomdb.core.functions.text.quoting import quote_ident
-from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.resolving.edits import Edits
 from phantomdb.frontends.sql.resolving.meanings import Meanings
 from phantomdb.frontends.sql.syntax.parse import names_of, path_in
+from phantomdb.query.catalog import resolved as r
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import OLD, Function
+from phantomdb.query.catalog.resolved.printer import columns_of, path_of
+from phantomdb.query.functions.text.quoting import quote_ident
+from phantomdb.query.plans import plan
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -6,14 +6,14 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.objects import StoredExpression, Table
-from phantomdb.core.catalog.resolved.printer import Style, printed
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans.builder import Builder
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.nodes import Written
 from phantomdb.frontends.sql.resolving.released import resolved_from_text
+from phantomdb.query.catalog.objects import StoredExpression, Table
+from phantomdb.query.catalog.resolved.printer import Style, printed
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans.builder import Builder
 
 
 def bound_again(

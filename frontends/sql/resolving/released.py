@@ -13,28 +13,6 @@ from itertools import islice, permutations, product
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import parts, with_parts_replaced
-from phantomdb.core.catalog.kinds.dependencies import used_by
-from phantomdb.core.catalog.objects import (
-    DEFAULT_SCHEMA,
-    VALUE_ID,
-    Domain,
-    Function,
-    SchemaObject,
-    StoredExpression,
-    Table,
-    View,
-)
-from phantomdb.core.catalog.policies import conditions_of
-from phantomdb.core.catalog.resolved import Constant, Resolved
-from phantomdb.core.catalog.resolved.printer import columns_of
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder, is_untyped
-from phantomdb.core.roles import Role
-from phantomdb.core.values.styles import Styles
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -46,6 +24,28 @@ from phantomdb.frontends.sql.definitions.expressions import Columns
 from phantomdb.frontends.sql.definitions.nodes import Written
 from phantomdb.frontends.sql.resolving.resolver import resolve
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query import context
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.dependencies import parts, with_parts_replaced
+from phantomdb.query.catalog.kinds.dependencies import used_by
+from phantomdb.query.catalog.objects import (
+    DEFAULT_SCHEMA,
+    VALUE_ID,
+    Domain,
+    Function,
+    SchemaObject,
+    StoredExpression,
+    Table,
+    View,
+)
+from phantomdb.query.catalog.policies import conditions_of
+from phantomdb.query.catalog.resolved import Constant, Resolved
+from phantomdb.query.catalog.resolved.printer import columns_of
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder, is_untyped
+from phantomdb.query.roles import Role
+from phantomdb.query.values.styles import Styles
 
 MAX_PATHS = 120  # all orders of five schemas
 

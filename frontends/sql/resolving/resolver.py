@@ -5,16 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
-from phantomdb.core.catalog import resolved as r
-from phantomdb.core.catalog.dependencies import parts
-from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE, extension_used_by, extensions_with_function
-from phantomdb.core.catalog.objects import Function, SchemaObject, StoredExpression
-from phantomdb.core.catalog.resolved.printer import Style, path_of, printed
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.functions.registry import overloads
-from phantomdb.core.functions.text.quoting import quote_ident, quote_literal
-from phantomdb.core.plans import plan
-from phantomdb.core.values import Composite, Kind, Type
 from phantomdb.frontends.sql.binding.datatypes import STANDARD_DOMAINS, is_built_in, name_of_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.output_names import output_name
@@ -25,6 +15,16 @@ from phantomdb.frontends.sql.resolving.edits import Edits
 from phantomdb.frontends.sql.resolving.meanings import Meanings
 from phantomdb.frontends.sql.resolving.ranges import Ranges, separated
 from phantomdb.frontends.sql.syntax.parse import change_in, names_of, nodes_in, part, text_of
+from phantomdb.query.catalog import resolved as r
+from phantomdb.query.catalog.dependencies import parts
+from phantomdb.query.catalog.extensions import EXTENSION_OF_TYPE, extension_used_by, extensions_with_function
+from phantomdb.query.catalog.objects import Function, SchemaObject, StoredExpression
+from phantomdb.query.catalog.resolved.printer import Style, path_of, printed
+from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.functions.registry import overloads
+from phantomdb.query.functions.text.quoting import quote_ident, quote_literal
+from phantomdb.query.plans import plan
+from phantomdb.query.values import Composite, Kind, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

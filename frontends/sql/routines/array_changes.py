@@ -12,8 +12,8 @@ import sys
 from collections.abc import Callable
 from functools import partial
 
-from phantomdb.core.functions.properties import Operation
-from phantomdb.core.plans import plan
+from phantomdb.query.functions.properties import Operation
+from phantomdb.query.plans import plan
 
 Evaluate = Callable[[list[object]], object]  # takes the values of a frame
 

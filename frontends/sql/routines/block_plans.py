@@ -10,17 +10,17 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.errors.statements import QueryError, UndefinedParameter
 from phantomdb.frontends.sql.binding.scope import Variables
 from phantomdb.frontends.sql.routines.parse import Body, parse_body
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement
+from phantomdb.query._ext.text import sql_text
+from phantomdb.query.errors import QueryError, UndefinedParameter
 
 if TYPE_CHECKING:
-    from phantomdb.core.plans import plan
-    from phantomdb.core.plans.builder import Builder
-    from phantomdb.core.values import Value
     from phantomdb.frontends.sql.base_session import BaseSqlSession
+    from phantomdb.query.plans import plan
+    from phantomdb.query.plans.builder import Builder
+    from phantomdb.query.values import Value
 
 _OF_STATEMENT, _OF_EXPRESSION = 0, 2  # the parser's modes
 

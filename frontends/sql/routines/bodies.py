@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from phantomdb.core.catalog.objects import Function
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.syntax.parse import split
+from phantomdb.query.catalog.objects import Function
+from phantomdb.query.errors import QueryError
 
 
 def body_of(function: Function) -> tuple[str, str]:

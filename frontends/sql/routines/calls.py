@@ -1,5 +1,5 @@
 """Binds the calls of users' functions. A plan names the function by its id, so a view or a default that stores the plan
-always runs the function's newest body (core/functions/routines.py)."""
+always runs the function's newest body (query/functions/routines.py)."""
 
 from __future__ import annotations
 
@@ -7,19 +7,6 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core import context
-from phantomdb.core.catalog.objects import Function
-from phantomdb.core.catalog.signatures import leading_arguments
-from phantomdb.core.errors.statements import (
-    DuplicateColumn,
-    FeatureNotSupported,
-    GroupingError,
-    SyntaxFailure,
-    UndefinedFunction,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.values import RECORD, Type, record, row
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.call_options import require_plain
@@ -27,10 +14,23 @@ from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import columns_of_call
 from phantomdb.frontends.sql.routines.overloads import Invocation, invocation_of
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query import context
+from phantomdb.query.catalog.objects import Function
+from phantomdb.query.catalog.signatures import leading_arguments
+from phantomdb.query.errors import (
+    DuplicateColumn,
+    FeatureNotSupported,
+    GroupingError,
+    SyntaxFailure,
+    UndefinedFunction,
+    WrongObjectType,
+)
+from phantomdb.query.plans import plan
+from phantomdb.query.values import RECORD, Type, record, row
 
 if TYPE_CHECKING:
-    from phantomdb.core.python_functions.registered import PythonFunction
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.python_functions.registered import PythonFunction
 
 
 def python_function(binder: BaseExpressionBinder, call: pg.FuncCall) -> PythonFunction | None:
@@ -132,7 +132,7 @@ def function_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation |
 def _require_defaults(binder: BaseExpressionBinder, invocation: Invocation) -> None:
     """Raises InsufficientPrivilege if the call takes a default that calls a revoked function."""
     if (rights := binder.queries.names.rights) is not None:
-        from phantomdb.core.access.calls import require_unrevoked
+        from phantomdb.query.access.calls import require_unrevoked
 
         for parameter, argument in zip(invocation.function.parameters, invocation.arguments, strict=False):
             if parameter.default is not None and argument == parameter.default.bound:
@@ -161,7 +161,7 @@ def require_execute(binder: BaseExpressionBinder, function: Function) -> None:
     names = binder.queries.names
     needed = [names.rights] if names.routine is None or function.is_definer else []
     if names.routine is not None and names.routine.owned_by:
-        from phantomdb.core.access.rights import rights_of
+        from phantomdb.query.access.rights import rights_of
 
         needed.append(rights_of(names.catalog, names.routine.owned_by))
     for rights in filter(None, needed):
@@ -171,7 +171,7 @@ def require_execute(binder: BaseExpressionBinder, function: Function) -> None:
     if function.is_revoked and names.rights is not None:
         names.rights.require("execute", function)
     if function.owned_by and names.checks_calls:
-        from phantomdb.core.access.calls import require_calls
+        from phantomdb.query.access.calls import require_calls
 
         require_calls(names.catalog, function)
 

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import DatatypeMismatch, NoDataFound, QueryError, TooManyRows
-from phantomdb.core.query.notices import Notice
+from phantomdb.query.errors import DatatypeMismatch, NoDataFound, QueryError, TooManyRows
+from phantomdb.query.notices import Notice
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql._ext.frames import FrameFields

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import AmbiguousFunction
-from phantomdb.core.plans import plan
-from phantomdb.core.values import composed
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.rows import RowBinder
 from phantomdb.frontends.sql.routines.calls import bind_function, require_execute
 from phantomdb.frontends.sql.routines.overloads import fitting, functions_named, with_arguments
 from phantomdb.frontends.sql.syntax.parse import text_of
+from phantomdb.query.errors import AmbiguousFunction
+from phantomdb.query.plans import plan
+from phantomdb.query.values import composed
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from phantomdb.core.errors.statements import UndefinedObject
+from phantomdb.query.errors import UndefinedObject
 
 _SQLSTATES = {
     item[6:]: item[:5]

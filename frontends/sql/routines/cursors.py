@@ -11,24 +11,24 @@ from collections.abc import Callable
 from itertools import count
 from typing import NamedTuple
 
-from phantomdb.core._ext.rows.work_limit import require_thread
-from phantomdb.core.errors.statements import (
-    ConstantAssigned,
-    DuplicateCursor,
-    InvalidCursorDefinition,
-    NullValueNotAllowed,
-    QueryError,
-)
-from phantomdb.core.query.result import Result, Row
-from phantomdb.core.query.rows.paused import LazyRows
-from phantomdb.core.types.refcursor import REFCURSOR
-from phantomdb.core.values import BYTES, Type
+from phantomdb.core._ext.support.work_limit import require_thread
 from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql.routines.embedded import EmbeddedStatement, embedded
 from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
 from phantomdb.frontends.sql.syntax.parse import Statement, change_in
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
+from phantomdb.query.errors import (
+    ConstantAssigned,
+    DuplicateCursor,
+    InvalidCursorDefinition,
+    NullValueNotAllowed,
+    QueryError,
+)
+from phantomdb.query.executors.rows.paused import LazyRows
+from phantomdb.query.result import Result, Row
+from phantomdb.query.types.refcursor import REFCURSOR
+from phantomdb.query.values import BYTES, Type
 
 DIRECTIONS = ("FETCH_FORWARD", "FETCH_BACKWARD", "FETCH_ABSOLUTE", "FETCH_RELATIVE")  # as the parser numbers them
 CURRENT_ROW = "current row"  # the name of the variable with the key for WHERE CURRENT OF

@@ -7,16 +7,6 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.signatures import collation_of_call, under_call
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    NullValueNotAllowed,
-    SyntaxFailure,
-    UndefinedColumn,
-    UndefinedTable,
-)
-from phantomdb.core.plans.collations import declared_with, is_collatable
-from phantomdb.core.values import RECORD, Type, array, composed
 from phantomdb.frontends.sql._ext.steps import Declare
 from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
 from phantomdb.frontends.sql.binding.names import Names
@@ -24,6 +14,16 @@ from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
 from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
 from phantomdb.frontends.sql.routines.parse import Declaration
 from phantomdb.frontends.sql.syntax.parse import Statement, names_of
+from phantomdb.query.catalog.signatures import collation_of_call, under_call
+from phantomdb.query.errors import (
+    FeatureNotSupported,
+    NullValueNotAllowed,
+    SyntaxFailure,
+    UndefinedColumn,
+    UndefinedTable,
+)
+from phantomdb.query.plans.collations import declared_with, is_collatable
+from phantomdb.query.values import RECORD, Type, array, composed
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

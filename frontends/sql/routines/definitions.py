@@ -10,46 +10,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.names import checked as checked_name
-from phantomdb.core.catalog.objects import Function, FunctionParameter, StoredExpression
-from phantomdb.core.catalog.signatures import Signature, current_type, signature_of
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
-    AmbiguousFunction,
-    DatatypeMismatch,
-    DuplicateAlias,
-    DuplicateFunction,
-    FeatureNotSupported,
-    InsufficientPrivilege,
-    InvalidFunctionDefinition,
-    InvalidParameterValue,
-    QueryError,
-    SyntaxFailure,
-    UndefinedFunction,
-    UndefinedObject,
-    UndefinedTable,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.query.notices import warning
-from phantomdb.core.query.sessions.settings import checks_in
-from phantomdb.core.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
-from phantomdb.core.types.polymorphic import can_deduce, deduced, is_polymorphic, polymorphic, variadic_element
-from phantomdb.core.values import (
-    ANY,
-    BIGINT,
-    JSON_AS_JSONB,
-    NULL,
-    RECORD,
-    REGCLASS,
-    TEXT,
-    VOID,
-    Type,
-    with_documents,
-)
-from phantomdb.core.values.numbers import read_float
 from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, parameter_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
@@ -66,6 +26,46 @@ from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, names_of, split
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.names import checked as checked_name
+from phantomdb.query.catalog.objects import Function, FunctionParameter, StoredExpression
+from phantomdb.query.catalog.signatures import Signature, current_type, signature_of
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import (
+    AmbiguousFunction,
+    DatatypeMismatch,
+    DuplicateAlias,
+    DuplicateFunction,
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    InvalidFunctionDefinition,
+    InvalidParameterValue,
+    QueryError,
+    SyntaxFailure,
+    UndefinedFunction,
+    UndefinedObject,
+    UndefinedTable,
+    WrongObjectType,
+)
+from phantomdb.query.notices import warning
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.sessions.settings import checks_in
+from phantomdb.query.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
+from phantomdb.query.types.polymorphic import can_deduce, deduced, is_polymorphic, polymorphic, variadic_element
+from phantomdb.query.values import (
+    ANY,
+    BIGINT,
+    JSON_AS_JSONB,
+    NULL,
+    RECORD,
+    REGCLASS,
+    TEXT,
+    VOID,
+    Type,
+    with_documents,
+)
+from phantomdb.query.values.numbers import read_float
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -11,13 +11,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core.errors.statements import InvalidCursorDefinition, NullValueNotAllowed
-from phantomdb.core.plans.declared_types import declared_row
-from phantomdb.core.plans.facts import VOLATILE, traits_of
-from phantomdb.core.query.result import Result
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import BOOL, TEXT, VOID, Type
-from phantomdb.core.values.coercion import undeclared
 from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql._ext.passed_values import parameter_values
 from phantomdb.frontends.sql.binding.datatypes import may_change_modifiers
@@ -27,10 +20,17 @@ from phantomdb.frontends.sql.routines.checks import row_count_error
 from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression, EmbeddedStatement, embedded, paused
 from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
 from phantomdb.frontends.sql.syntax.parse import Statement, change_at_cursor, split
+from phantomdb.query.errors import InvalidCursorDefinition, NullValueNotAllowed
+from phantomdb.query.plans.declared_types import declared_row
+from phantomdb.query.plans.facts import VOLATILE, traits_of
+from phantomdb.query.result import Result
+from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.values import BOOL, TEXT, VOID, Type
+from phantomdb.query.values.coercion import undeclared
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.rows.paused import LazyRows
     from phantomdb.frontends.sql.plan_cache import BoundStatement
+    from phantomdb.query.executors.rows.paused import LazyRows
 
 R = TypeVar("R", bound="LazyRows | Result")
 KEPT_TEXTS = 16  # of one EXECUTE

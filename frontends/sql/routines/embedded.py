@@ -16,35 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
-from phantomdb.core._ext.rows.row_expressions import ColumnValue, EvaluationContext, RowExpression, RowFunction
-from phantomdb.core._ext.rows.work_limit import require_thread
-from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Function
-from phantomdb.core.catalog.signatures import signature_of
-from phantomdb.core.errors.statements import (
-    CardinalityViolation,
-    FeatureNotSupported,
-    QueryError,
-    SyntaxFailure,
-    UndefinedParameter,
-)
-from phantomdb.core.functions.properties import Operation
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.conditions import conjuncts
-from phantomdb.core.plans.declared_types import declared_row, with_cast_hidden
-from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.plans.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
-from phantomdb.core.plans.rewrite import substitute, transform, walk
-from phantomdb.core.query.fast.needs import needs_session
-from phantomdb.core.query.planning.routes import FunctionBodies
-from phantomdb.core.query.result import Result
-from phantomdb.core.query.sessions.session import StalePlan
-from phantomdb.core.values import BIGINT, BOOL, TEXT, Composite, Type, record
-from phantomdb.core.values.coercion import undeclared
+from phantomdb.core._ext.support.work_limit import require_thread
 from phantomdb.frontends.sql._ext.embedded_runs import ExpressionRuns, PlanFields, StatementRuns
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
@@ -58,11 +30,39 @@ from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.routines.parse import CONFLICTS
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of
+from phantomdb.query import context
+from phantomdb.query._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
+from phantomdb.query._ext.rows.row_expressions import ColumnValue, EvaluationContext, RowExpression, RowFunction
+from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Function
+from phantomdb.query.catalog.signatures import signature_of
+from phantomdb.query.errors import (
+    CardinalityViolation,
+    FeatureNotSupported,
+    QueryError,
+    SyntaxFailure,
+    UndefinedParameter,
+)
+from phantomdb.query.fast.needs import needs_session
+from phantomdb.query.functions.properties import Operation
+from phantomdb.query.planning.routes import FunctionBodies
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.conditions import conjuncts
+from phantomdb.query.plans.declared_types import declared_row, with_cast_hidden
+from phantomdb.query.plans.evaluate import compile_expression
+from phantomdb.query.plans.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
+from phantomdb.query.plans.rewrite import substitute, transform, walk
+from phantomdb.query.result import Result
+from phantomdb.query.sessions.session import StalePlan
+from phantomdb.query.values import BIGINT, BOOL, TEXT, Composite, Type, record
+from phantomdb.query.values.coercion import undeclared
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.fast.dependencies import Dependencies
-    from phantomdb.core.query.rows.paused import LazyRows
     from phantomdb.frontends.sql.plan_cache import BoundStatement
+    from phantomdb.query.executors.rows.paused import LazyRows
+    from phantomdb.query.fast.dependencies import Dependencies
 
 KEPT_PLANS = 32  # of one statement: for other search paths, records of other types, and sessions with temporary tables
 NEWEST_PLANS = 4  # of those, which stay when the stored catalog changes, and may serve the new one
@@ -157,7 +157,7 @@ class Plan(PlanFields):
     def may_run_inline(self) -> bool:
         """Whether a server's loop may call `evaluate`."""
         if self._is_brief is None:
-            from phantomdb.core.query.fast.brevity import is_brief  # only a server asks
+            from phantomdb.query.fast.brevity import is_brief  # only a server asks
 
             self._is_brief = self.expression is None or is_brief(self.expression, is_in_session=True)
         return self._is_brief

@@ -6,7 +6,11 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import TypeVar
 
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.routines.conditions import matches, sqlstate_of
+from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
+from phantomdb.frontends.sql.routines.frame import Frame, sql_value
+from phantomdb.frontends.sql.routines.origins import calls_at, calls_of, context_text, subject_of
+from phantomdb.query.errors import (
     AssertFailure,
     FeatureNotSupported,
     NoActiveHandler,
@@ -16,13 +20,9 @@ from phantomdb.core.errors.statements import (
     StatementCancelled,
     SyntaxFailure,
 )
-from phantomdb.core.query.notices import Notice
-from phantomdb.core.values import BIGINT, TEXT, Type
-from phantomdb.core.values.casts import output_text
-from phantomdb.frontends.sql.routines.conditions import matches, sqlstate_of
-from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
-from phantomdb.frontends.sql.routines.frame import Frame, sql_value
-from phantomdb.frontends.sql.routines.origins import calls_at, calls_of, context_text, subject_of
+from phantomdb.query.notices import Notice
+from phantomdb.query.values import BIGINT, TEXT, Type
+from phantomdb.query.values.casts import output_text
 
 T = TypeVar("T")
 _INFO, _ERROR = 17, 21  # levels, as PostgreSQL's elog.h numbers them

@@ -10,10 +10,12 @@ from functools import lru_cache, partial
 from operator import itemgetter
 from typing import Any, NamedTuple, NoReturn
 
-from phantomdb.core import context
-from phantomdb.core.catalog.objects import Domain
-from phantomdb.core.catalog.types.domain_values import has_domains_inside, require_domains
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql._ext.frames import FrameFields
+from phantomdb.frontends.sql.routines.checks import check_widths
+from phantomdb.query import context
+from phantomdb.query.catalog.objects import Domain
+from phantomdb.query.catalog.types.domain_values import has_domains_inside, require_domains
+from phantomdb.query.errors import (
     DatatypeMismatch,
     FeatureNotSupported,
     NotInThatState,
@@ -21,14 +23,12 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.core.query.result import Result, Row
-from phantomdb.core.values import RECORD, TEXT, Composite, Kind, Type, array, composed
-from phantomdb.core.values.casts import caster, fields_of, keeps_values, output_text, record_of, writer
-from phantomdb.core.values.coercion import FROM_ZERO, LOST_BOUND, can_cast, same_shape, with_bounds_of
-from phantomdb.core.values.coercion import Context as CastContext
-from phantomdb.core.values.styles import Styles
-from phantomdb.frontends.sql._ext.frames import FrameFields
-from phantomdb.frontends.sql.routines.checks import check_widths
+from phantomdb.query.result import Result, Row
+from phantomdb.query.values import RECORD, TEXT, Composite, Kind, Type, array, composed
+from phantomdb.query.values.casts import caster, fields_of, keeps_values, output_text, record_of, writer
+from phantomdb.query.values.coercion import FROM_ZERO, LOST_BOUND, can_cast, same_shape, with_bounds_of
+from phantomdb.query.values.coercion import Context as CastContext
+from phantomdb.query.values.styles import Styles
 
 FOUND = 0  # the slot of that variable
 _OTHER_STRUCTURE = "structure of query or row does not match function result type"
@@ -198,7 +198,7 @@ class Frame(FrameFields):
         if isinstance(domain, Domain) and domain.type.element is not None:
             type_ = domain.type  # a variable's type grows with its dimensions
         if self.rows.catalog.has_roles:
-            from phantomdb.core.access.calls import require_unrevoked_in_domains
+            from phantomdb.query.access.calls import require_unrevoked_in_domains
 
             require_unrevoked_in_domains(self.rows.catalog, self.session.scope.role, type_, number)
         require_domains(self.rows.catalog, sql_value(value, type_), type_, number)

@@ -18,18 +18,6 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.kinds import TYPE_CLASSES
-from phantomdb.core.catalog.objects import Function, Table, View
-from phantomdb.core.catalog.signatures import Signature, instance_of, leading_arguments, row_type_names, signature_of
-from phantomdb.core.errors.statements import InvalidFunctionDefinition, QueryError, UndefinedParameter
-from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.registry import overloads
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, SUBQUERY, VOLATILE, facts
-from phantomdb.core.plans.rewrite import transform, walk
-from phantomdb.core.values import BOOL, RECORD, TEXT, VOID, Type
-from phantomdb.core.values.coercion import Context as CastContext
-from phantomdb.core.values.coercion import can_cast
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -37,6 +25,18 @@ from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.routines.overloads import functions_named, own_names
 from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in, split
+from phantomdb.query.catalog.kinds import TYPE_CLASSES
+from phantomdb.query.catalog.objects import Function, Table, View
+from phantomdb.query.catalog.signatures import Signature, instance_of, leading_arguments, row_type_names, signature_of
+from phantomdb.query.errors import InvalidFunctionDefinition, QueryError, UndefinedParameter
+from phantomdb.query.functions.properties import Operation
+from phantomdb.query.functions.registry import overloads
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.query.plans.rewrite import transform, walk
+from phantomdb.query.values import BOOL, RECORD, TEXT, VOID, Type
+from phantomdb.query.values.coercion import Context as CastContext
+from phantomdb.query.values.coercion import can_cast
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -197,7 +197,7 @@ def _body(
     if function.is_generic:
         function = instance_of(function, [argument.type for argument in call.arguments[2:]])
     language, text = body_of(function)
-    from phantomdb.core.catalog.types.domain_values import (
+    from phantomdb.query.catalog.types.domain_values import (
         has_domains_inside,  # a statement without users' functions does not load it
     )
 

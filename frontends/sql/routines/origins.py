@@ -7,17 +7,17 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core.catalog.objects import Domain, Function, Table
-from phantomdb.core.catalog.system import lookup, routines
-from phantomdb.core.errors.statements import CheckViolation, IntegrityViolation, QueryError
+from phantomdb.query.catalog.objects import Domain, Function, Table
+from phantomdb.query.catalog.system import lookup, routines
+from phantomdb.query.errors import CheckViolation, IntegrityViolation, QueryError
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.routines.frame import Frame
+    from phantomdb.query.sessions.session import Session
 
 # The checks of domains are compiled into plans, which keep nothing of them but these texts.
 _OF_DOMAIN = re.compile(r"value for domain (.+?) violates check constraint |domain (.+) does not allow null values")
-_OF_ROW = re.compile(r"(?:line|row) (\d+): ")  # as all readers and loaders of core/files begin their messages
+_OF_ROW = re.compile(r"(?:line|row) (\d+): ")  # as all readers and loaders of query/files begin their messages
 
 
 class Call(NamedTuple):

@@ -7,11 +7,17 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core.catalog.extensions import ALWAYS_THERE
-from phantomdb.core.catalog.newer import NEWER_FUNCTIONS
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
-from phantomdb.core.catalog.signatures import Signature, instance_of, needs_instance, row_type_names, signature_of
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.built_ins import is_reached
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.binding.select_list import written_type
+from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+from phantomdb.query.catalog.extensions import ALWAYS_THERE
+from phantomdb.query.catalog.newer import NEWER_FUNCTIONS
+from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Function
+from phantomdb.query.catalog.signatures import Signature, instance_of, needs_instance, row_type_names, signature_of
+from phantomdb.query.errors import (
     AmbiguousFunction,
     DatatypeMismatch,
     QueryError,
@@ -19,20 +25,14 @@ from phantomdb.core.errors.statements import (
     UndefinedFunction,
     UndefinedObject,
 )
-from phantomdb.core.functions.registry import overloads, resolve
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import is_untyped
-from phantomdb.core.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
-from phantomdb.core.types.polymorphic import converted_to, deduced, is_polymorphic, variadic_element
-from phantomdb.core.values import RECORD, REGCLASS, Kind, Type, array
-from phantomdb.core.values.coercion import Context as CastContext
-from phantomdb.core.values.coercion import can_cast, category, is_preferred, same_shape, without_parameters
-from phantomdb.frontends.sql.binding import clauses as c
-from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.built_ins import is_reached
-from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.binding.select_list import written_type
-from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+from phantomdb.query.functions.registry import overloads, resolve
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import is_untyped
+from phantomdb.query.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
+from phantomdb.query.types.polymorphic import converted_to, deduced, is_polymorphic, variadic_element
+from phantomdb.query.values import RECORD, REGCLASS, Kind, Type, array
+from phantomdb.query.values.coercion import Context as CastContext
+from phantomdb.query.values.coercion import can_cast, category, is_preferred, same_shape, without_parameters
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

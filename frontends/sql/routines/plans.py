@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, StoredExpression
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.rewrite import walk
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.routines.inlining import inlined
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, Function, StoredExpression
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.rewrite import walk
 
 if TYPE_CHECKING:
-    from phantomdb.core.access.rights import Rights
-    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.query.access.rights import Rights
+    from phantomdb.query.catalog.catalog import Catalog
 
 
 def with_bodies(

@@ -1,4 +1,4 @@
-"""Binds the calls of Python functions (core/python_functions/), and gives them their versions.
+"""Binds the calls of Python functions (query/python_functions/), and gives them their versions.
 
 A call is bound without a version, so views, defaults and checks run whatever function has the name. An index stores the
 version of the function that has computed its entries, and a statement gets today's versions just before it is planned.
@@ -12,22 +12,22 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction, WrongObjectType
-from phantomdb.core.functions.registry import FunctionKind
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import is_untyped
-from phantomdb.core.plans.rewrite import transform, walk
-from phantomdb.core.python_functions.calls import registered, takes
-from phantomdb.core.python_functions.declarations import declaration_named
-from phantomdb.core.python_functions.registered import PythonFunction, default_of
-from phantomdb.core.values import record
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.built_ins import is_reached
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import columns_of_call
 from phantomdb.frontends.sql.routines.overloads import fits, functions_named, is_list, labels_of
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query import context
+from phantomdb.query.errors import FeatureNotSupported, UndefinedFunction, WrongObjectType
+from phantomdb.query.functions.registry import FunctionKind
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import is_untyped
+from phantomdb.query.plans.rewrite import transform, walk
+from phantomdb.query.python_functions.calls import registered, takes
+from phantomdb.query.python_functions.declarations import declaration_named
+from phantomdb.query.python_functions.registered import PythonFunction, default_of
+from phantomdb.query.values import record
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -12,13 +12,21 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.definition import views_over
-from phantomdb.core.catalog.dependencies import parts as parts_of
-from phantomdb.core.catalog.dependencies import with_parts_replaced
-from phantomdb.core.catalog.functions import calls as calls_function
-from phantomdb.core.catalog.kinds.dependencies import mentioning
-from phantomdb.core.catalog.objects import (
+from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.binding.queries import QueryBinder
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.nodes import Written
+from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.definitions.views import with_views_over
+from phantomdb.frontends.sql.routines.bodies import body_of
+from phantomdb.frontends.sql.routines.inlining import inlined, versioned
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.definition import views_over
+from phantomdb.query.catalog.dependencies import parts as parts_of
+from phantomdb.query.catalog.dependencies import with_parts_replaced
+from phantomdb.query.catalog.functions import calls as calls_function
+from phantomdb.query.catalog.kinds.dependencies import mentioning
+from phantomdb.query.catalog.objects import (
     CatalogObject,
     Domain,
     Function,
@@ -28,20 +36,12 @@ from phantomdb.core.catalog.objects import (
     Trigger,
     View,
 )
-from phantomdb.core.catalog.work import BuildIndex, Change, DropRange, RebindView, RowWork
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.values import Type
-from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.binding.queries import QueryBinder
-from phantomdb.frontends.sql.definitions import expressions as x
-from phantomdb.frontends.sql.definitions.nodes import Written
-from phantomdb.frontends.sql.definitions.steps import DdlContext
-from phantomdb.frontends.sql.definitions.views import with_views_over
-from phantomdb.frontends.sql.routines.bodies import body_of
-from phantomdb.frontends.sql.routines.inlining import inlined, versioned
+from phantomdb.query.catalog.work import BuildIndex, Change, DropRange, RebindView, RowWork
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.rewrite import walk
+from phantomdb.query.values import Type
 
 
 def with_replaced(ddl: DdlContext, catalog: Catalog, function: Function) -> Change:

@@ -1,6 +1,6 @@
 """Runs functions, procedures, triggers and DO. A body is compiled once, and all sessions of a database share that.
 
-The session is already inside the statement that calls it (core/query/sessions/routines.py).
+The session is already inside the statement that calls it (query/sessions/routines.py).
 """
 
 from __future__ import annotations
@@ -14,27 +14,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.catalog import Catalog, Relation
-from phantomdb.core.catalog.objects import Function, Table, Trigger
-from phantomdb.core.catalog.signatures import Signature, signature_of
-from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.catalog.types.domain_values import has_domains_inside
-from phantomdb.core.errors.statements import (
-    DatatypeMismatch,
-    InvalidFunctionDefinition,
-    NoReturn,
-    QueryError,
-    StatementTooComplex,
-    UndefinedFunction,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.query.result import PART_ROWS, Result
-from phantomdb.core.query.sessions.session import Session
-from phantomdb.core.roles import Role
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.types.polymorphic import is_polymorphic
-from phantomdb.core.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array, composed
-from phantomdb.core.values.coercion import FROM_ZERO
 from phantomdb.frontends.sql._ext.function_runs import FunctionRuns
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding import clauses as c
@@ -63,10 +42,31 @@ from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.routines.statements import Compiler, Returns, Run
 from phantomdb.frontends.sql.settings import joined_value, overridden
 from phantomdb.frontends.sql.syntax.parse import Statement, split
+from phantomdb.query.catalog.catalog import Catalog, Relation
+from phantomdb.query.catalog.objects import Function, Table, Trigger
+from phantomdb.query.catalog.signatures import Signature, signature_of
+from phantomdb.query.catalog.system.oids import oid
+from phantomdb.query.catalog.types.domain_values import has_domains_inside
+from phantomdb.query.errors import (
+    DatatypeMismatch,
+    InvalidFunctionDefinition,
+    NoReturn,
+    QueryError,
+    StatementTooComplex,
+    UndefinedFunction,
+)
+from phantomdb.query.plans import plan
+from phantomdb.query.result import PART_ROWS, Result
+from phantomdb.query.roles import Role
+from phantomdb.query.sessions.session import Session
+from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.types.polymorphic import is_polymorphic
+from phantomdb.query.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array, composed
+from phantomdb.query.values.coercion import FROM_ZERO
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.result import Row
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.result import Row
 
 _KIND = attrgetter("kind")
 CACHED_PROGRAMS = 1000
@@ -405,7 +405,7 @@ def run_block(sql: BaseSqlSession, text: str) -> None:
     def work() -> None:
         database = sql.names().database
         if database.usages:
-            from phantomdb.core.access.usages import language_usage
+            from phantomdb.query.access.usages import language_usage
 
             sql.session.identity.rights.require("usage", language_usage(database, function.language))
         blocks, key = sql.session.engine.shared(Blocks), (database.id, text)

@@ -14,21 +14,6 @@ from collections.abc import Callable, Container, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from phantomdb.core.errors.statements import (
-    ArraySubscriptError,
-    CaseNotFound,
-    ConstantAssigned,
-    DatatypeMismatch,
-    FeatureNotSupported,
-    InvalidCursorDefinition,
-    InvalidParameterValue,
-    NullValueNotAllowed,
-    SyntaxFailure,
-    UndefinedObject,
-)
-from phantomdb.core.query.result import PART_ROWS, Result, Row
-from phantomdb.core.query.rows.paused import LazyRows
-from phantomdb.core.values import INT, RECORD, Type
 from phantomdb.frontends.sql._ext import steps
 from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql._ext.steps import Jump
@@ -59,6 +44,21 @@ from phantomdb.frontends.sql.routines.frame import (
 from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, Declaration, split_assignment
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of, part
 from phantomdb.frontends.sql.utility.cursors import NO_SCROLL, Cursor
+from phantomdb.query.errors import (
+    ArraySubscriptError,
+    CaseNotFound,
+    ConstantAssigned,
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidCursorDefinition,
+    InvalidParameterValue,
+    NullValueNotAllowed,
+    SyntaxFailure,
+    UndefinedObject,
+)
+from phantomdb.query.executors.rows.paused import LazyRows
+from phantomdb.query.result import PART_ROWS, Result, Row
+from phantomdb.query.values import INT, RECORD, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -12,9 +12,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from phantomdb.core.errors.statements import InvalidTransactionTermination
 from phantomdb.frontends.sql.routines.frame import Frame
 from phantomdb.frontends.sql.utility.cursors import Cursor
+from phantomdb.query.errors import InvalidTransactionTermination
 
 T = TypeVar("T")
 

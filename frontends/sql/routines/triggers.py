@@ -7,23 +7,23 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger, View
-from phantomdb.core.catalog.triggers import create_trigger, drop_trigger, table_for
-from phantomdb.core.errors.statements import (
-    FeatureNotSupported,
-    InvalidObjectDefinition,
-    UndefinedFunction,
-    WrongObjectType,
-)
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import COMPARISONS
-from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.trigger_conditions import bind_when
 from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.dependencies import columns_of
+from phantomdb.query.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger, View
+from phantomdb.query.catalog.triggers import create_trigger, drop_trigger, table_for
+from phantomdb.query.errors import (
+    FeatureNotSupported,
+    InvalidObjectDefinition,
+    UndefinedFunction,
+    WrongObjectType,
+)
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import COMPARISONS
+from phantomdb.query.plans.conditions import conjuncts
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

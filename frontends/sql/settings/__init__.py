@@ -17,26 +17,8 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core import context
-from phantomdb.core.catalog.objects import SchemaObject, StoredExpression, View
-from phantomdb.core.catalog.resolved import Resolved
-from phantomdb.core.context import POSTGRESQL_VERSION, Configuration
-from phantomdb.core.errors.statements import (
-    ActiveTransaction,
-    FeatureNotSupported,
-    InvalidParameterValue,
-    QueryError,
-    SyntaxFailure,
-    UndefinedObject,
-)
-from phantomdb.core.query.result import Result, result_of
-from phantomdb.core.query.sessions.settings import EXTRA_CHECKS, checks_in
-from phantomdb.core.roles import Role
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
 from phantomdb.core.storage.transactions import Isolation
-from phantomdb.core.values import TEXT, Type
-from phantomdb.core.values.time_zones import canonical_name as canonical_zone
-from phantomdb.core.values.time_zones import name_of_offset
 from phantomdb.core.version import __version__
 from phantomdb.frontends.sql.settings.checks import (
     Setting,
@@ -53,13 +35,31 @@ from phantomdb.frontends.sql.settings.checks import (
     whole,
 )
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of
+from phantomdb.query import context
+from phantomdb.query.catalog.objects import SchemaObject, StoredExpression, View
+from phantomdb.query.catalog.resolved import Resolved
+from phantomdb.query.context import POSTGRESQL_VERSION, Configuration
+from phantomdb.query.errors import (
+    ActiveTransaction,
+    FeatureNotSupported,
+    InvalidParameterValue,
+    QueryError,
+    SyntaxFailure,
+    UndefinedObject,
+)
+from phantomdb.query.result import Result, result_of
+from phantomdb.query.roles import Role
+from phantomdb.query.sessions.settings import EXTRA_CHECKS, checks_in
+from phantomdb.query.values import TEXT, Type
+from phantomdb.query.values.time_zones import canonical_name as canonical_zone
+from phantomdb.query.values.time_zones import name_of_offset
 
 if TYPE_CHECKING:
     from random import Random
 
-    from phantomdb.core.catalog.objects import View
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.catalog.objects import View
+    from phantomdb.query.sessions.session import Session
 
 LEVELS: dict[str, Isolation] = {
     "serializable": "serializable",
@@ -103,7 +103,7 @@ def _encoding(text: str) -> str:
 def _date_style(text: str, before: str = "ISO, MDY") -> str:
     if text.upper() in ("ISO", "ISO, MDY") and before == "ISO, MDY":  # as drivers say when they connect
         return before
-    from phantomdb.core.values.styles import read_date_style
+    from phantomdb.query.values.styles import read_date_style
 
     return read_date_style(text, before)
 
@@ -115,7 +115,7 @@ def _interval_style(text: str) -> str:
 
 
 def _text_search_config(text: str) -> str:
-    from phantomdb.core.types.text_search.types import REGCONFIG
+    from phantomdb.query.types.text_search.types import REGCONFIG
 
     try:
         name = REGCONFIG.data_type.format(REGCONFIG.data_type.parse(text))
@@ -542,14 +542,14 @@ class SessionConfiguration:
             try:
                 set_value(self._session, name, None)
             except QueryError as error:
-                from phantomdb.core.query.notices import warning
+                from phantomdb.query.notices import warning
 
                 del self.defaults[name]
                 self._warnings.append(warning(f'the stored setting "{name}" is left out: {error}'))
         notices += self._warnings
 
     def listed(self, table: str) -> list[dict[str, object]]:
-        from phantomdb.core.catalog.system.types import type_row
+        from phantomdb.query.catalog.system.types import type_row
 
         if table == "pg_settings":
             from phantomdb.frontends.sql.settings import listing
@@ -573,8 +573,8 @@ class SessionConfiguration:
         ]
 
     def resolved(self, owner: SchemaObject, holder: View | StoredExpression) -> Resolved | None:
-        from phantomdb.core.catalog.system.lookup import catalog
         from phantomdb.frontends.sql.resolving.released import resolved_from_text
+        from phantomdb.query.catalog.system.lookup import catalog
 
         return resolved_from_text(catalog(), owner, holder)
 
@@ -612,7 +612,7 @@ def options_of(nodes: list[pg.Node], known: Container[str], statement: str) -> d
 
 
 def _outside_transaction(what: str) -> str:
-    from phantomdb.core.query.notices import warning
+    from phantomdb.query.notices import warning
 
     return warning(f"{what} can only be used in transaction blocks", "25P01")
 
@@ -642,7 +642,7 @@ def run_set(session: Session, node: pg.VariableSetStmt, notices: list[str]) -> R
 def _set_modes(session: Session, what: str, modes: list[pg.Node], notices: list[str]) -> None:
     """Runs SET TRANSACTION and SET SESSION CHARACTERISTICS."""
     if what == "TRANSACTION SNAPSHOT":
-        from phantomdb.core.query.sessions.snapshots import import_snapshot
+        from phantomdb.query.sessions.snapshots import import_snapshot
 
         with session.failing():  # it must not go on with another snapshot
             import_snapshot(session, text_of_constant(modes[0]))
@@ -673,8 +673,8 @@ def begin(session: Session, modes: list[pg.Node]) -> None:
 
 def written_value(name: str, nodes: list[pg.Node]) -> str:
     if "TypeCast" in nodes[0]:  # TIME ZONE INTERVAL '-02:30' HOUR TO MINUTE
-        from phantomdb.core.functions.datetimes.zones import zone_of_interval
-        from phantomdb.core.values.intervals import read_interval
+        from phantomdb.query.functions.datetimes.zones import zone_of_interval
+        from phantomdb.query.values.intervals import read_interval
 
         ahead = zone_of_interval(read_interval(text_of_constant(nodes[0]["TypeCast"]["arg"]))).utcoffset(None)
         return name_of_offset(ahead or timedelta())
@@ -683,7 +683,7 @@ def written_value(name: str, nodes: list[pg.Node]) -> str:
 
 def joined_value(name: str, texts: Iterable[str]) -> str:
     """Returns the value that SET makes of a list of constants."""
-    from phantomdb.core.functions.text.quoting import quote_ident
+    from phantomdb.query.functions.text.quoting import quote_ident
 
     return ", ".join(map(quote_ident, texts) if name.lower() == "search_path" else texts)
 

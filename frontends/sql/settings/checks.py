@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.query.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
 
 Check = Callable[[str], str]
 Effect = Callable[["Session", str], None]

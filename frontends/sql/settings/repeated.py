@@ -9,19 +9,19 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, NamedTuple, cast
 
-from phantomdb.core._ext.values.giving_up import GiveUp
-from phantomdb.core.functions.properties import Operation
-from phantomdb.core.plans import plan
-from phantomdb.core.query.changes.programs import over_row
-from phantomdb.core.query.result import Result
-from phantomdb.core.values import Kind
+from phantomdb.core._ext.support.giving_up import GiveUp
 from phantomdb.frontends.sql import settings
+from phantomdb.query.changes.programs import over_row
+from phantomdb.query.functions.properties import Operation
+from phantomdb.query.plans import plan
+from phantomdb.query.result import Result
+from phantomdb.query.values import Kind
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.plan_cache import BoundStatement
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
     from phantomdb.frontends.sql.syntax.parse import Statement
+    from phantomdb.query.sessions.session import Session
 
 _SHOWN_ALIKE = (Kind.TEXT, Kind.INT, Kind.UUID)  # whose texts no setting changes
 

@@ -22,9 +22,9 @@ from collections.abc import Collection, Container
 
 from msgspec import Struct, field
 
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedParameter
-from phantomdb.core.values.numbers import capped_int
+from phantomdb.query._ext.text import sql_text
+from phantomdb.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedParameter
+from phantomdb.query.values.numbers import capped_int
 
 MAX_PARAMETERS = 65_535
 # Marks placeholders in names and texts for the parser; statements that have such may not contain it.

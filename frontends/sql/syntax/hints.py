@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from phantomdb.core import context
+from phantomdb.query import context
 
 # For a text that cannot be parsed: a pattern in it, and what to write in PostgreSQL's SQL.
 _SYNTAX = (

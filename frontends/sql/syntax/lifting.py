@@ -22,18 +22,18 @@ from contextlib import contextmanager
 from decimal import Decimal
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core import context
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans.builder import decimal_type
-from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.sql._ext.passed_values import parameter_values, passed_types
 from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, parameter_types
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query import context
+from phantomdb.query._ext.text import sql_text
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans.builder import decimal_type
+from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.settings import Scope
-    from phantomdb.core.values.casts import Caster
+    from phantomdb.query.sessions.settings import Scope
+    from phantomdb.query.values.casts import Caster
 
 Constant = int | Decimal | str | bool | None  # as sql_text reads it from a text
 TEXTS_MAX = 100  # of one template, by its fixed values

@@ -22,9 +22,12 @@ from typing import TYPE_CHECKING, Literal, TypeGuard, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core._ext.text import parse_trees, sql_text
-from phantomdb.core._ext.text.deep_calls import call_on_stack, may_call_here
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.syntax import long_sums
+from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
+from phantomdb.frontends.sql.syntax.hints import instead
+from phantomdb.query._ext.text import parse_trees, sql_text
+from phantomdb.query._ext.text.deep_calls import call_on_stack, may_call_here
+from phantomdb.query.errors import (
     CharacterNotInRepertoire,
     FeatureNotSupported,
     QueryError,
@@ -32,9 +35,6 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.frontends.sql.syntax import long_sums
-from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
-from phantomdb.frontends.sql.syntax.hints import instead
 
 if TYPE_CHECKING:
     from decimal import Decimal

@@ -20,9 +20,17 @@ from typing import IO, TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.objects import View
-from phantomdb.core.catalog.triggers import table_for
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding.names import table_of
+from phantomdb.frontends.sql.encodings import CODECS
+from phantomdb.frontends.sql.given_files import client_files, not_sent, paths_read_by
+from phantomdb.frontends.sql.routines.origins import copying_into
+from phantomdb.frontends.sql.settings import options_of, text_of_constant
+from phantomdb.frontends.sql.settings.checks import is_true
+from phantomdb.frontends.sql.syntax.extensions import MARK
+from phantomdb.frontends.sql.syntax.parse import Statement, location_of, query_of, split, text_of
+from phantomdb.query.catalog.objects import View
+from phantomdb.query.catalog.triggers import table_for
+from phantomdb.query.errors import (
     CharacterNotInRepertoire,
     DatatypeMismatch,
     FeatureNotSupported,
@@ -32,33 +40,25 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.core.files.arguments import option_of_copy
-from phantomdb.core.files.decoding import advice, in_utf8, require_text
-from phantomdb.core.files.export import appearing, export, write
-from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, rereadable
-from phantomdb.core.files.formats.batches import batches_of
-from phantomdb.core.files.loading.load import load_batches
-from phantomdb.core.files.loading.replay import Rereading
-from phantomdb.core.query.result import Result
-from phantomdb.core.roles import Role
-from phantomdb.core.values.numbers import capped_int
-from phantomdb.frontends.sql.binding.names import table_of
-from phantomdb.frontends.sql.encodings import CODECS
-from phantomdb.frontends.sql.given_files import client_files, not_sent, paths_read_by
-from phantomdb.frontends.sql.routines.origins import copying_into
-from phantomdb.frontends.sql.settings import options_of, text_of_constant
-from phantomdb.frontends.sql.settings.checks import is_true
-from phantomdb.frontends.sql.syntax.extensions import MARK
-from phantomdb.frontends.sql.syntax.parse import Statement, location_of, query_of, split, text_of
+from phantomdb.query.files.arguments import option_of_copy
+from phantomdb.query.files.decoding import advice, in_utf8, require_text
+from phantomdb.query.files.export import appearing, export, write
+from phantomdb.query.files.files import FileFormat, encoding_named, nesting_checked, rereadable
+from phantomdb.query.files.formats.batches import batches_of
+from phantomdb.query.files.loading.load import load_batches
+from phantomdb.query.files.loading.replay import Rereading
+from phantomdb.query.result import Result
+from phantomdb.query.roles import Role
+from phantomdb.query.values.numbers import capped_int
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.files.detection.source import Dialect
-    from phantomdb.core.files.values import Batch
-    from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.frontends.sql.parameters import Parameters
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.files.detection.source import Dialect
+    from phantomdb.query.files.values import Batch
+    from phantomdb.query.values import Type
 
 _KINDS = {
     "text": "text",
@@ -111,7 +111,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
         with _readable(file, file_format, sql.session.engine.store.options.temporary_folder) as path:
             return _load(sql, statement, table, columns, path, file_format)
     if table is not None and table.is_flexible and file_format.kind == "jsonl" and not columns:
-        from phantomdb.core.files.documents import export_documents
+        from phantomdb.query.files.documents import export_documents
 
         with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
             return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
@@ -263,7 +263,7 @@ def check_file(file: object) -> None:
 def _dialect_of(nodes: list[pg.Node]) -> Dialect | None:
     """Returns what the options say of a file whose format is detected (FORMAT auto and excel). Returns None if they
     define the format."""
-    from phantomdb.core.files.detection.source import Dialect
+    from phantomdb.query.files.detection.source import Dialect
 
     kind = next(
         (
@@ -300,7 +300,7 @@ def _load(
     detected = _dialect_of(node.get("options", []))
     named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
     if table.is_flexible and file_format.kind == "jsonl":
-        from phantomdb.core.files.detection.source import Dialect
+        from phantomdb.query.files.detection.source import Dialect
 
         detected = Dialect("jsonl")
     if detected is not None:
@@ -309,8 +309,8 @@ def _load(
                 "COPY ... WHERE into a collection, and COPY with a format that is detected with "
                 "WHERE or into a partition or view"
             )
-        from phantomdb.core.files.importing import Import, Importer, Quiet
-        from phantomdb.core.files.names import Name
+        from phantomdb.query.files.importing import Import, Importer, Quiet
+        from phantomdb.query.files.names import Name
 
         schema = sql.session.catalog.schema_by_id(table.schema)
         job = Import(path, detected, Name(schema.name, table.name), "append", columns, caller="copy")
@@ -326,7 +326,7 @@ def _load(
 
     def read() -> tuple[Sequence[str], Iterator[Batch]]:
         if file_format.kind == "binary":
-            from phantomdb.core.files.formats.binary import batches as binary_batches
+            from phantomdb.query.files.formats.binary import batches as binary_batches
 
             names: Sequence[str] = wanted
             batches = binary_batches(path, names, _types(table, names), file_format.encoding)

@@ -5,21 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.files.values import Batch
-from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.plans.facts import facts
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.definitions.expressions import Columns
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of
+from phantomdb.query._ext.rows.row_expressions import EvaluationContext
+from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.files.values import Batch
+from phantomdb.query.plans.evaluate import compile_expression
+from phantomdb.query.plans.facts import facts
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.values import Type
 
 WHERE = Clause("COPY FROM WHERE conditions", subqueries=False)
 

@@ -1,7 +1,7 @@
 """Cursors: DECLARE, FETCH, MOVE and CLOSE.
 
 A cursor has the rows of the moment of DECLARE. It computes them as they are fetched if it can
-(core/query/rows/paused.py). Otherwise it writes them all to a temporary file, so that they may be more than memory
+(query/executors/rows/paused.py). Otherwise it writes them all to a temporary file, so that they may be more than memory
 holds. WITH HOLD always does, and keeps them after the transaction.
 
     UPDATE ... WHERE CURRENT OF c        the row whose `ctid` the cursor keeps beside its columns
@@ -16,9 +16,14 @@ from functools import cached_property, partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.core._ext.rows.statement_reads import is_deleted_since
-from phantomdb.core.catalog.keys import ROWS_PREFIX
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql._ext.passed_values import parameter_values
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.binding.datatypes import may_change_modifiers
+from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.syntax.parse import Statement, location_of, with_condition
+from phantomdb.query._ext.rows.statement_reads import is_deleted_since
+from phantomdb.query.catalog.keys import ROWS_PREFIX
+from phantomdb.query.errors import (
     CursorNotScrollable,
     DuplicateCursor,
     FeatureNotSupported,
@@ -27,26 +32,21 @@ from phantomdb.core.errors.statements import (
     QueryError,
     UndefinedCursor,
 )
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.declared_types import declared_row
-from phantomdb.core.query.result import Result, Row, RowStream, result_of
-from phantomdb.core.query.result.stored import StoredRows
-from phantomdb.core.query.rows.paused import LazyRows
-from phantomdb.core.query.workspace import Workspace
-from phantomdb.core.values import Composite, Type, record
-from phantomdb.core.values.coercion import undeclared
-from phantomdb.frontends.sql._ext.passed_values import parameter_values
-from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.binding.datatypes import may_change_modifiers
-from phantomdb.frontends.sql.parameters import Parameters
-from phantomdb.frontends.sql.syntax.parse import Statement, location_of, with_condition
+from phantomdb.query.executors.rows.paused import LazyRows
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.declared_types import declared_row
+from phantomdb.query.result import Result, Row, RowStream, result_of
+from phantomdb.query.result.stored import StoredRows
+from phantomdb.query.values import Composite, Type, record
+from phantomdb.query.values.coercion import undeclared
+from phantomdb.query.workspace import Workspace
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.sql.plan_cache import BoundStatement
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
 
 _BINARY, NO_SCROLL, _HOLD = 0x1, 0x4, 0x20  # of `options`, as in PostgreSQL's parsenodes.h
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from phantomdb.core.notifications.sessions import listen, notify, unlisten
-from phantomdb.core.query.result import Result
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query.notifications.sessions import listen, notify, unlisten
+from phantomdb.query.result import Result
 
 
 def run(sql: BaseSqlSession, statement: Statement) -> Result:

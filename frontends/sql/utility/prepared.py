@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import DuplicateStatement, SyntaxFailure, UndefinedStatement
-from phantomdb.core.query.result import Result
-from phantomdb.core.values.casts import caster
-from phantomdb.core.values.coercion import undeclared
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.datatypes import parameter_type
 from phantomdb.frontends.sql.parameters import Parameters, used_values
 from phantomdb.frontends.sql.settings import PreparedStatement
 from phantomdb.frontends.sql.syntax.parse import Statement, query_of
+from phantomdb.query.errors import DuplicateStatement, SyntaxFailure, UndefinedStatement
+from phantomdb.query.result import Result
+from phantomdb.query.values.casts import caster
+from phantomdb.query.values.coercion import undeclared
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -52,7 +52,7 @@ def prepared_call(
         for value, source, type_ in zip(values, given.types, prepared.types, strict=True)
     ]
     if any(prepared.domains):
-        from phantomdb.core.catalog.types.domain_values import require_domains  # few statements need it
+        from phantomdb.query.catalog.types.domain_values import require_domains  # few statements need it
 
         for value, type_, domain in zip(values, prepared.types, prepared.domains, strict=True):
             require_domains(sql.names().catalog, value, type_, domain)

@@ -9,18 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.catalog.objects import ForeignKey, Index, Table, Trigger, View
-from phantomdb.core.errors.statements import (
-    ActiveTransaction,
-    FeatureNotSupported,
-    NoActiveTransaction,
-    UndefinedColumn,
-    UndefinedObject,
-    WrongObjectType,
-)
-from phantomdb.core.query.notices import warning
-from phantomdb.core.query.result import Result
-from phantomdb.core.roles import Role
 from phantomdb.frontends.sql import settings
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.names import Names, table_of
@@ -28,10 +16,22 @@ from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.settings.checks import is_true
 from phantomdb.frontends.sql.syntax.parse import AFTER_FAILURE, OF_SAVEPOINTS, Statement, part, text_of
 from phantomdb.frontends.sql.utility import prepared
+from phantomdb.query.catalog.objects import ForeignKey, Index, Table, Trigger, View
+from phantomdb.query.errors import (
+    ActiveTransaction,
+    FeatureNotSupported,
+    NoActiveTransaction,
+    UndefinedColumn,
+    UndefinedObject,
+    WrongObjectType,
+)
+from phantomdb.query.notices import warning
+from phantomdb.query.result import Result
+from phantomdb.query.roles import Role
 
 if TYPE_CHECKING:
-    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.tables.rows import RowTransaction
 
 _ANALYZE_OPTIONS = {"verbose", "skip_locked", "buffer_usage_limit"}
 _VACUUM_OPTIONS = _ANALYZE_OPTIONS | {
@@ -160,7 +160,7 @@ def _constraints(sql: BaseSqlSession, relation: pg.RangeVar) -> list[tuple[int, 
 
 def _lock(sql: BaseSqlSession, _statement: Statement, node: pg.LockStmt, _parameters: Parameters) -> Result:
     """Runs LOCK TABLE. It is no query, so it does not fix the transaction's snapshot."""
-    from phantomdb.core.query.sessions.table_locks import lock_table
+    from phantomdb.query.sessions.table_locks import lock_table
 
     def work(rows: RowTransaction) -> None:
         names = Names(rows.catalog, sql.session.name, sql.session.search_path)
@@ -212,7 +212,7 @@ def _vacuum(sql: BaseSqlSession, _statement: Statement, node: pg.VacuumStmt, _pa
     names = sql.names()
     tables = [_vacuumed(names, item["VacuumRelation"]) for item in node.get("rels", ())]
     if not is_vacuum or is_true(options.get("analyze", "off"), "analyze"):
-        from phantomdb.core.query.planning.analyze import analyze
+        from phantomdb.query.planning.analyze import analyze
 
         schemas = names.catalog.schemas(names.database.id)
         rights = sql.session.identity.limited_rights(names.catalog)

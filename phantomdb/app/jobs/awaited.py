@@ -13,16 +13,16 @@ from queue import SimpleQueue
 from typing import TYPE_CHECKING, Concatenate, ParamSpec, Self, TypeVar
 
 from phantomdb.core.errors import TransactionClosed
-from phantomdb.core.errors.statements import InvalidTransactionState
-from phantomdb.core.methods import QueryMethods
-from phantomdb.core.support.signatures import like
+from phantomdb.query.errors import InvalidTransactionState
+from phantomdb.query.methods import QueryMethods
+from phantomdb.query.support.signatures import like
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.responses import GraphqlResponse
-    from phantomdb.core.python_functions.context import Parameters
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.query.sessions.methods import ProgramSession
     from phantomdb.core.storage.transactions import Isolation
+    from phantomdb.query.plugins.responses import GraphqlResponse
+    from phantomdb.query.python_functions.context import Parameters
+    from phantomdb.query.result import Result
+    from phantomdb.query.sessions.methods import ProgramSession
 
 P = ParamSpec("P")
 T = TypeVar("T")

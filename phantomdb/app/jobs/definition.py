@@ -15,12 +15,12 @@ from pydantic.fields import FieldInfo
 
 from phantomdb.app.jobs.queue import ENQUEUE, Queue
 from phantomdb.app.jobs.schedule import Schedule
-from phantomdb.core.consumers.batches import RunsSql
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.errors.statements import InvalidDefinition
-from phantomdb.core.python_functions.context import Context
-from phantomdb.core.python_functions.unset import UNSET
-from phantomdb.core.python_functions.validation import hints_of
+from phantomdb.query.consumers.batches import RunsSql
+from phantomdb.query.errors import InvalidDefinition
+from phantomdb.query.python_functions.context import Context
+from phantomdb.query.python_functions.unset import UNSET
+from phantomdb.query.python_functions.validation import hints_of
 
 R = TypeVar("R")
 TICK = "tick"  # the parameter that gets the moment for which cron has enqueued a job

@@ -25,13 +25,13 @@ from phantomdb.app.jobs.schedule import NEVER, Schedule
 from phantomdb.app.jobs.sessions import JobSessions
 from phantomdb.app.jobs.worker import POLL_S, STOP_S, Worker, require_run
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import InvalidTransactionState
-from phantomdb.core.query.planning.dependencies import Dependency
 from phantomdb.core.support.clock import utc_now
+from phantomdb.query.errors import InvalidTransactionState
+from phantomdb.query.planning.dependencies import Dependency
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.methods import ProgramSession
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.sessions.methods import ProgramSession
     from phantomdb.server.apps import CatchUp
 
 PREFETCH_MAX = 1000  # rows of a look, beyond the concurrency

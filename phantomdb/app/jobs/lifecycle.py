@@ -16,7 +16,7 @@ from phantomdb.app.jobs.worker import Worker, working
 from phantomdb.core.errors import InvalidArgument
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
+    from phantomdb.embedded.database import Database
     from phantomdb.server.apps import CatchUp
 
 LOOK_S = 0.002  # between the first two looks whether all is done; later ones leave more time to the work

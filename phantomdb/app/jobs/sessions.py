@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Self
 
-from phantomdb.core.query.sessions.pooled import PooledSession
-from phantomdb.core.roles import OWNER, Role
+from phantomdb.query.roles import OWNER, Role
+from phantomdb.query.sessions.pooled import PooledSession
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.requests.sessions import SessionPool
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
     from phantomdb.core.storage.transactions import Isolation, KeyTransaction
+    from phantomdb.embedded.database import Database
     from phantomdb.server.apps import CatchUp
 
 _ADMIN = Caller(OWNER, Role.ADMIN)

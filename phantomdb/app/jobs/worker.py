@@ -18,13 +18,13 @@ from hashlib import blake2b
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import DatabaseClosed, PhantomError
-from phantomdb.core.errors.statements import InvalidDefinition, UndefinedDatabase, UndefinedTable
+from phantomdb.query.errors import InvalidDefinition, UndefinedDatabase, UndefinedTable
 from phantomdb.server.apps import FAILOVER_ERRORS
 
 if TYPE_CHECKING:
     from phantomdb.app.jobs.queue import Queue
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.methods import ProgramSession
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.sessions.methods import ProgramSession
 
 POLL_S = 0.25  # between looks at the lock, the leadership and the end
 MIGRATION_S = 5.0  # after the start, a table that is still missing is worth a warning: its name may be mistyped

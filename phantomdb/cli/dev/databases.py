@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from phantomdb.cli.dev.display import say
-from phantomdb.core.database import Database
+from phantomdb.embedded.database import Database
 
 if TYPE_CHECKING:
     from phantomdb.app.app import App

@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING
 import typer
 
 from phantomdb.cli.drawing import shown
-from phantomdb.core.activity.places import calling_place, is_programs, raising_place
 from phantomdb.core.errors import MigrationFailed, PhantomError
+from phantomdb.query.activity.places import calling_place, is_programs, raising_place
 
 if TYPE_CHECKING:
-    from phantomdb.core.activity.history import Origin, Statement, Watched
+    from phantomdb.query.activity.history import Origin, Statement, Watched
 
 TEXT_MAX, INNER_MAX = 160, 50  # characters of a statement; lines below a request
 _INDENT = " " * len("12:00:01 ")

@@ -19,17 +19,17 @@ from phantomdb.app.app import App
 from phantomdb.cli.dev import databases, display
 from phantomdb.cli.dev.project import FOLDER, HOST, Project
 from phantomdb.cli.graphql import introspected
-from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import DatabaseClosed, PhantomError
-from phantomdb.core.roles import Role
 from phantomdb.frontends.graphql.limits import Limits
+from phantomdb.query.activity.backends import Backends
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.apps import load_app
 from phantomdb.server.ending import Terminated
 from phantomdb.server.run import serve
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
+    from phantomdb.embedded.database import Database
 
 KEYS = FOLDER / "keys"
 SCHEMA_DELAY_S = 0.3  # the requests that have waited for the reload come first

@@ -30,18 +30,18 @@ from phantomdb.client.streams import Feed
 from phantomdb.client.transactions import settings_now
 from phantomdb.client.turns import Attempts
 from phantomdb.client.upkeep import value_of
-from phantomdb.core import database
-from phantomdb.core.consumers.batches import ConsumerBatch
-from phantomdb.core.database import Database
-from phantomdb.core.methods import ChangeMethods
-from phantomdb.core.query.result import Result, Row
 from phantomdb.core.storage.timestamps import AsOf
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation
 from phantomdb.core.support.generators import generator_of_block
-from phantomdb.core.support.signatures import like
-from phantomdb.core.tables.changes import RowBatch
+from phantomdb.embedded import database
+from phantomdb.embedded.database import Database
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
+from phantomdb.query.consumers.batches import ConsumerBatch
+from phantomdb.query.methods import ChangeMethods
+from phantomdb.query.result import Result, Row
+from phantomdb.query.support.signatures import like
+from phantomdb.query.tables.changes import RowBatch
 
 if TYPE_CHECKING:
     from phantomdb.client.awaited.documents import AsyncCollection, AsyncDocuments

@@ -9,13 +9,13 @@ from phantomdb.client.awaited.streams import AsyncSubscription
 from phantomdb.client.documents import CollectionMethods, Documents, RemoteCursor
 from phantomdb.client.pages import Paged
 from phantomdb.client.sources import Awaited
-from phantomdb.core.support.signatures import Unbound, like
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import Cursor
 from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.tailing import Tail
 from phantomdb.frontends.document.values import Document
 from phantomdb.protocol.drivers import Steps
+from phantomdb.query.support.signatures import Unbound, like
 
 P = ParamSpec("P")
 

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from phantomdb.client.awaited.database import AsyncDatabase
 from phantomdb.client.servers import target_of
-from phantomdb.core.database import Database
-from phantomdb.core.support.signatures import like
+from phantomdb.embedded.database import Database
+from phantomdb.query.support.signatures import like
 
 
 class OpenedDatabase(AsyncDatabase):

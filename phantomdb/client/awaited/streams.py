@@ -12,7 +12,7 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.streams import Feed
 
 if TYPE_CHECKING:
-    from phantomdb.core.values import Type
+    from phantomdb.query.values import Type
 
 T = TypeVar("T")
 

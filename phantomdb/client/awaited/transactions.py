@@ -21,9 +21,9 @@ from phantomdb.client.connection import Connection
 from phantomdb.client.sources import Operation
 from phantomdb.client.transactions import Transaction
 from phantomdb.core.errors import TransactionClosed
-from phantomdb.core.errors.statements import InvalidTransactionState
 from phantomdb.core.support.blocks import OUTLIVED
 from phantomdb.core.support.generators import generator_of_block, has_yielded
+from phantomdb.query.errors import InvalidTransactionState
 
 if TYPE_CHECKING:
     from types import FrameType

@@ -1,5 +1,5 @@
 # The calls of a server's connection that can be answered at once.
-from phantomdb.core._ext.values.scalars cimport Buffer
+from phantomdb.core._ext.codec.scalars cimport Buffer
 from .mutex cimport Mutex
 from .messagepack cimport Codec
 from .zmtp cimport Frame, Frames

@@ -8,7 +8,7 @@ in the buffer for phantomdb/server/node/peer.py.
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.values.scalars cimport Buffer, buffer_free, buffer_init
+from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_free, buffer_init
 from .messagepack cimport Codec, put_list, take_list
 from .zmtp cimport HEAD_BYTES_MAX, Frame, Frames, begin_message, end_message
 

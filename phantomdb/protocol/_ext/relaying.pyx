@@ -10,10 +10,10 @@ from cpython.bytearray cimport PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.rows.rows_fields cimport RowsFields
+from phantomdb.query._ext.rows.rows_fields cimport RowsFields
 from phantomdb.core._ext.storage.status cimport checked
-from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
-from phantomdb.core._ext.wire.fields cimport load
+from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
+from phantomdb.query._ext.wire.fields cimport load
 from .answering cimport Answering
 from .sending cimport Sender
 from .zmtp cimport Frame, Frames, begin_message, end_message

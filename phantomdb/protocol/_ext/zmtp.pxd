@@ -2,7 +2,7 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.values.scalars cimport Buffer
+from phantomdb.core._ext.codec.scalars cimport Buffer
 from .messagepack cimport Codec
 
 cdef enum:

@@ -10,7 +10,7 @@ from libc.stddef cimport size_t
 from libc.string cimport memmove
 
 from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail
-from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
+from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 from .messagepack cimport Codec, take_list
 
 cdef extern from "<sys/socket.h>" nogil:

@@ -14,8 +14,8 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.roles import AnyRole, Role, role_named
 from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.query.roles import AnyRole, Role, role_named
 from phantomdb.server.admission import local
 
 if TYPE_CHECKING:

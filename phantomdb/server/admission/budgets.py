@@ -11,12 +11,12 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core.errors.statements import StatementCancelled
-from phantomdb.core.support.budgets import Budget, run_within
 from phantomdb.core.support.system import thread_time_s
+from phantomdb.query.errors import StatementCancelled
+from phantomdb.query.support.budgets import Budget, run_within
 
 if TYPE_CHECKING:
-    from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.watchdog import Watchdog
 
 T = TypeVar("T")

@@ -19,18 +19,18 @@ from enum import Enum
 from time import monotonic
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
-from phantomdb.core.support.budgets import Budget
 from phantomdb.protocol.errors import ConnectionLost, Unauthorized, described
+from phantomdb.query.errors import StatementCancelled, StatementTimeout
+from phantomdb.query.support.budgets import Budget
 from phantomdb.server.admission.authentication import LOCAL, Caller
 from phantomdb.server.admission.budgets import run_budgeted
 from phantomdb.server.admission.turns import Turn
 from phantomdb.server.requests.sessions import open_session
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.limits import Limits
     from phantomdb.server.admission.quotas import Place

@@ -15,13 +15,13 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from phantomdb.core.access.roles import ADMINS
-from phantomdb.core.roles import BUILT_IN, OWNER
 from phantomdb.protocol import sockets
 from phantomdb.protocol.errors import Unauthorized
+from phantomdb.query.access.roles import ADMINS
+from phantomdb.query.roles import BUILT_IN, OWNER
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.storage import CatalogCache
+    from phantomdb.query.catalog.storage import CatalogCache
 
 SECRET_BYTES = 16
 

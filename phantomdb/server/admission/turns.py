@@ -23,7 +23,7 @@ from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.interpreter import switch_interval
 
 if TYPE_CHECKING:
-    from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.query.support.cancellation import Cancellation
 
 _State = Literal["new", "queued", "running", "blocked", "ended"]
 

@@ -1,4 +1,4 @@
-"""The orders for the parts of a base (core/backups/parts.py), on their way to the leaders of the groups."""
+"""The orders for the parts of a base (phantomdb/backups/parts.py), on their way to the leaders of the groups."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from phantomdb.backups.parts import Order, Written, carry_out
+from phantomdb.backups.places import GivenPlaces
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core.backups.parts import Order, Written, carry_out
-from phantomdb.core.backups.places import GivenPlaces
 from phantomdb.core.errors import InvalidArgument, PhantomError
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.service import Transactions
-    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.query.engine import QueryEngine
 
 WRITE_PART: Method[tuple[int, Order], Written] = Method("backup_part", tuple[int, Order], Written, timeout_s=60.0)
 

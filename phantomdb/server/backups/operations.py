@@ -10,8 +10,8 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.query.sessions.identity import require
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
+from phantomdb.query.sessions.identity import require
 from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
@@ -79,7 +79,7 @@ class Backups(msgspec.Struct):
 
 
 def _state(schedule: Schedule) -> Backups:
-    from phantomdb.core.backups.contents import shown
+    from phantomdb.backups.contents import shown
 
     contents, options, history = schedule.contents(), schedule.options, schedule.history
     place = options.backup_to if "://" in (options.backup_to or "") else schedule.place.name  # with its endpoint

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, cast
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
-from phantomdb.core.backups.contents import Contents
-from phantomdb.core.backups.places import PATIENCE_S, GivenPlaces, place_at
-from phantomdb.core.backups.writer import NoRoomForBase, Writer
+from phantomdb.backups.contents import Contents
+from phantomdb.backups.places import PATIENCE_S, GivenPlaces, place_at
+from phantomdb.backups.writer import NoRoomForBase, Writer
 from phantomdb.core.errors import (
     CorruptionError,
     DiskFull,
@@ -25,15 +25,15 @@ from phantomdb.core.errors import (
     SnapshotTooOld,
     StorageError,
 )
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.storage.history import note_home
 from phantomdb.core.storage.timestamps import moment_of
 from phantomdb.core.support import clock
+from phantomdb.query.errors import FeatureNotSupported
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.storage.history import History
     from phantomdb.core.storage.store import LocalStore
+    from phantomdb.query.engine import QueryEngine
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.cluster.view import Host
     from phantomdb.server.options import ServerOptions

@@ -15,10 +15,10 @@ import msgspec
 
 from phantomdb.attached.sharing import SharingDatabase
 from phantomdb.cluster.control.condition import Condition
-from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.storage.file_names import CURRENT, NODE
 from phantomdb.core.support import system
+from phantomdb.embedded.database import Database
 from phantomdb.server.callers import is_loopback
 from phantomdb.server.cluster import outdated
 from phantomdb.server.cluster.served import ServedDatabase, advice_for_damage
@@ -30,9 +30,9 @@ from phantomdb.server.listening import listen
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity
     from phantomdb.core.options import Options
-    from phantomdb.core.query.engine import Application
     from phantomdb.core.storage.term import Term
     from phantomdb.protocol.servers import Target
+    from phantomdb.query.engine import Application
     from phantomdb.server.cluster.member import Member
 
 JOIN_TIMEOUT_S = 60.0  # for a leader to accept a new node

@@ -48,10 +48,7 @@ from phantomdb.cluster.transactions.router import ClusterRouter
 from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.cluster.transactions.tasks import Coro
 from phantomdb.cluster.transport import Transport
-from phantomdb.core.catalog.upkeep import needs_upkeep
-from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
-from phantomdb.core.query.fragments.answering import fragments_of
 from phantomdb.core.storage.limits import (
     FORMAT_OF_BACKLOGS,
     FORMAT_OF_DEFINITIONS,
@@ -64,9 +61,12 @@ from phantomdb.core.storage.permissions import restrict
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
 from phantomdb.core.support import clock, stopping
+from phantomdb.embedded.database import Database
 from phantomdb.protocol.errors import NodeRemoved, NumberTaken
 from phantomdb.protocol.questions import ask_once
 from phantomdb.protocol.sockets import shown
+from phantomdb.query.catalog.upkeep import needs_upkeep
+from phantomdb.query.fragments.answering import fragments_of
 from phantomdb.server.backups.in_groups import GroupBackups
 from phantomdb.server.cluster import status
 from phantomdb.server.cluster.comparison import Comparison
@@ -412,7 +412,7 @@ class Member(MemberView):
         return FORMAT_OF_ROLES if used >= formats.FORMAT_OF_GROUPS else FORMAT_REPLICATED
 
     def _shard_tables(self, note: Callable[[str, int, int], object]) -> None:
-        from phantomdb.core.tables.sharding import shard_tables
+        from phantomdb.query.tables.sharding import shard_tables
 
         shard_tables(self._served.database.queries.tables, note)
 

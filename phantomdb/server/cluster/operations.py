@@ -9,8 +9,8 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.query.sessions.identity import require
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
+from phantomdb.query.sessions.identity import require
 from phantomdb.server.cluster.status import Status
 from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response

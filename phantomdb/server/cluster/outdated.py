@@ -13,11 +13,11 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
-from phantomdb.core.backups.point_in_time import everything_at
-from phantomdb.core.database import Database
+from phantomdb.backups.point_in_time import everything_at
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.options import Options
 from phantomdb.core.storage.file_names import CURRENT, NODE, is_ours
+from phantomdb.embedded.database import Database
 
 FILE_NAME = "OUTDATED"
 HOLD_S = 0.4  # how long the first clients wait

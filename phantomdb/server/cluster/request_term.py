@@ -7,14 +7,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol, Self
 
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, GroupUnavailable, NotLeader
-from phantomdb.core.errors.statements import MemoryBudgetExceeded, StatementCancelled
 from phantomdb.core.storage.transactions import KeyTransaction
+from phantomdb.query.errors import MemoryBudgetExceeded, StatementCancelled
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
-    from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.support.cancellation import Cancellation
 
 
 class Receipt(Protocol):

@@ -16,15 +16,15 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.types.registry import load_installed
+from phantomdb.embedded.database import Database
 from phantomdb.protocol.errors import NodeRemoved
+from phantomdb.query.types.registry import load_installed
 
 if TYPE_CHECKING:
     from phantomdb.cluster.control.server import Open
     from phantomdb.core.options import Options
-    from phantomdb.core.query.engine import Application
+    from phantomdb.query.engine import Application
 
 
 class RemovedWhileRunning(NodeRemoved):

@@ -6,9 +6,9 @@ import logging
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core.activity.backends import Backends
 from phantomdb.protocol.errors import NodeRemoved, Unauthorized
 from phantomdb.protocol.questions import ask_once, nodes_at
+from phantomdb.query.activity.backends import Backends
 from phantomdb.server import keys
 from phantomdb.server.cluster import outdated
 from phantomdb.server.cluster.served import RemovedWhileRunning, ServedDatabase
@@ -17,7 +17,7 @@ from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
 if TYPE_CHECKING:
     from phantomdb.cluster.control.server import Open, Side
     from phantomdb.cluster.identity import Identity
-    from phantomdb.core.database import Database
+    from phantomdb.embedded.database import Database
 
 RESERVE_SEGMENTS = 2  # log segments for which a node's disk should have room
 UNKNOWN = "not known there. If the cluster's keys were renewed without this folder, --join with a new one"

@@ -1,6 +1,6 @@
 """Keeps the temporary tables of living sessions through a change of leader, and removes those of lost ones.
 
-    a node, in a new term      writes the marks of its sessions' objects anew (core/tables/temporary.py)
+    a node, in a new term      writes the marks of its sessions' objects anew (query/tables/temporary.py)
     the leader, GRACE_S later  removes the objects whose marks are as they were when its term began
 
 Both write the mark, so only one of them succeeds. A session that finds a mark gone has lost its tables, and ends.
@@ -14,15 +14,15 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.members import FORMAT_OF_CLAIMS, Members
-from phantomdb.core.activity.backends import Backends
-from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import NotLeader, SnapshotTooOld
-from phantomdb.core.tables.temporary import TemporaryObjects, left_marks, remove_unclaimed, renew_marks
-from phantomdb.core.tables.work import run_step
+from phantomdb.query.activity.backends import Backends
+from phantomdb.query.catalog.upkeep import needs_upkeep
+from phantomdb.query.tables.temporary import TemporaryObjects, left_marks, remove_unclaimed, renew_marks
+from phantomdb.query.tables.work import run_step
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
     from phantomdb.core.storage.term import Term
+    from phantomdb.embedded.database import Database
 
 GRACE_S = 300.0
 LOST = "this session's temporary tables were lost with a leader of the cluster; connect again"

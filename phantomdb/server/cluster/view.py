@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 
     from phantomdb.cluster.identity import Identity
     from phantomdb.cluster.members import Members
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.cluster.temporary import TemporaryTables
 
 

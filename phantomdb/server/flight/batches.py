@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 import pyarrow as pa
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.errors.statements import NumericTooWide
-from phantomdb.core.query.vector import values
-from phantomdb.core.values import Kind, Type
+from phantomdb.query.errors import NumericTooWide
+from phantomdb.query.executors.vector import values
+from phantomdb.query.values import Kind, Type
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.result import RowStream
+    from phantomdb.query.result import RowStream
 
 BATCH_BYTES = 2 << 20  # gRPC's clients take 4 MiB by default
 OPEN_NUMERIC = pa.decimal128(38, 18)  # for a numeric without a precision, as in Spark's JDBC source

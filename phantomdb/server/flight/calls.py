@@ -14,10 +14,10 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, PhantomError
-from phantomdb.core.errors.statements import InvalidTransactionState, StatementCancelled, UndefinedDatabase
-from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol import flight_sql
 from phantomdb.protocol.errors import ConnectionLost, Unauthorized
+from phantomdb.query.errors import InvalidTransactionState, StatementCancelled, UndefinedDatabase
+from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.admission.client import Client, Kind, Origin
 from phantomdb.server.admission.local import is_own_user
 from phantomdb.server.admission.quotas import Capacity, Quota
@@ -33,9 +33,9 @@ from phantomdb.server.requests.workers import Workers
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.database_host import DatabaseHost
 

@@ -10,17 +10,17 @@ from typing import IO, TYPE_CHECKING
 import pyarrow as pa
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
-from phantomdb.core.errors.statements import DuplicateTable, FeatureNotSupported, InsufficientPrivilege, UndefinedTable
-from phantomdb.core.files.loading.load import column_definitions, load
-from phantomdb.core.files.names import Name
-from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.syntax.parse import CHANGES
 from phantomdb.protocol import flight_sql
+from phantomdb.query.errors import DuplicateTable, FeatureNotSupported, InsufficientPrivilege, UndefinedTable
+from phantomdb.query.files.loading.load import column_definitions, load
+from phantomdb.query.files.names import Name
+from phantomdb.query.roles import Role
 from phantomdb.server.flight.batches import checked
 from phantomdb.server.flight.prepared import Request, only_statement, rows_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.flight.calls import Call
 
 MEMORY_BYTES = 8 << 20  # of an upload; more goes to a temporary file

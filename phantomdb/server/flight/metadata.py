@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.version import __version__
 from phantomdb.frontends.sql import descriptions
 from phantomdb.frontends.sql.syntax.parse import split
+from phantomdb.query.errors import QueryError
+from phantomdb.query.functions.text.quoting import quote_ident
 from phantomdb.server.flight.batches import schema_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.result import Row
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol.flight_sql import Message
+    from phantomdb.query.result import Row
+    from phantomdb.query.sessions.session import Session
 
 _TEXT = pa.string()
 # By the numbers of SqlInfo in the specification.

@@ -17,16 +17,16 @@ from pyarrow import flight
 
 from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import GroupUnavailable, InvalidArgument, NotLeader, PhantomError
-from phantomdb.core.errors.sqlstates import sqlstate_of
-from phantomdb.core.errors.statements import (
+from phantomdb.core.support.stopping import waiting
+from phantomdb.protocol import flight_sql
+from phantomdb.protocol.errors import ConnectionLost, Overloaded, Unauthorized
+from phantomdb.query.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,
     StatementCancelled,
     StatementTimeout,
 )
-from phantomdb.core.support.stopping import waiting
-from phantomdb.protocol import flight_sql
-from phantomdb.protocol.errors import ConnectionLost, Overloaded, Unauthorized
+from phantomdb.query.sqlstates import sqlstate_of
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.flight import changes, metadata, prepared, queries
 from phantomdb.server.flight.calls import Call, Service
@@ -37,7 +37,7 @@ from phantomdb.server.flight.transactions import LOOK_S
 from phantomdb.server.listening import listen
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
+    from phantomdb.embedded.database import Database
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.database_host import DatabaseHost
 

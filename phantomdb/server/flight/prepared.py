@@ -10,16 +10,16 @@ import msgspec
 import pyarrow as pa
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.values import Interval
 from phantomdb.frontends.sql import descriptions
 from phantomdb.frontends.sql.syntax.parse import Statement, split
 from phantomdb.protocol import flight_sql
+from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.values import Interval
 from phantomdb.server.flight.batches import checked, schema_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.parameters import Parameters
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.flight.calls import Call
 
 # They would change a session that ends with their call.

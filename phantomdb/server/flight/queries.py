@@ -20,14 +20,14 @@ import msgspec
 import pyarrow as pa
 
 from phantomdb.core.errors import SnapshotTooOld
-from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidCursorState
-from phantomdb.core.plans import plan
-from phantomdb.core.query.fast.prepared import PreparedQuery
-from phantomdb.core.query.fragments.parts import groups_with_parts
-from phantomdb.core.query.planning import slices
 from phantomdb.core.storage.transactions import KeyTransaction
-from phantomdb.core.values.parameters import own_values
 from phantomdb.protocol import flight_sql
+from phantomdb.query.errors import InsufficientPrivilege, InvalidCursorState
+from phantomdb.query.fast.prepared import PreparedQuery
+from phantomdb.query.fragments.parts import groups_with_parts
+from phantomdb.query.planning import slices
+from phantomdb.query.plans import plan
+from phantomdb.query.values.parameters import own_values
 from phantomdb.server.flight.batches import batches_of, pieces_of, schema_of
 from phantomdb.server.flight.calls import Call
 from phantomdb.server.flight.prepared import Request, only_statement, row_of
@@ -36,10 +36,10 @@ from phantomdb.server.flight.tokens import NAME_BYTES
 from phantomdb.server.requests.leases import Lease
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.result import RowStream
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.parameters import Parameters
     from phantomdb.frontends.sql.syntax.parse import Statement
+    from phantomdb.query.result import RowStream
+    from phantomdb.query.sessions.session import Session
 
 Give = Callable[[pa.Schema | pa.RecordBatch], None]  # takes the schema first
 SLICE_ROWS = 250_000  # of the table, unless the client asks for a number of partitions

@@ -20,7 +20,7 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.support.bounded import Bounded
+from phantomdb.query.support.bounded import Bounded
 
 NAME_BYTES = 16  # of a transaction, a result or a connection
 CONNECTIONS_REMEMBERED = 100_000

@@ -10,17 +10,17 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core.errors import InvalidArgument, PhantomError
-from phantomdb.core.errors.statements import InvalidTransactionState, TransactionAborted
 from phantomdb.core.support.stopping import waiting
 from phantomdb.protocol import flight_sql
 from phantomdb.protocol.errors import TransactionLost
+from phantomdb.query.errors import InvalidTransactionState, TransactionAborted
 from phantomdb.server.flight.tokens import NAME_BYTES
 from phantomdb.server.requests.leases import Lease, Leases
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
-    from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.admission.client import Client
     from phantomdb.server.options import ServerOptions

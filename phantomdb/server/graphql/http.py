@@ -26,8 +26,8 @@ from starlette.routing import BaseRoute, Route, WebSocketRoute
 from starlette.websockets import WebSocket
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.support.budgets import refusal
-from phantomdb.core.tables.subscription import Subscription
+from phantomdb.query.support.budgets import refusal
+from phantomdb.query.tables.subscription import Subscription
 from phantomdb.server import failures
 from phantomdb.server.failures import RequestError, WrongMediaType
 from phantomdb.server.graphql.requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused

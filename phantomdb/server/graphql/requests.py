@@ -21,8 +21,8 @@ import msgspec
 
 from phantomdb.aio_readers import items
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.roles import Role
-from phantomdb.core.tables.subscription import Subscription
+from phantomdb.query.roles import Role
+from phantomdb.query.tables.subscription import Subscription
 from phantomdb.server.cluster.request_term import Effects
 from phantomdb.server.failures import RequestError, code_of, encodable
 from phantomdb.server.graphql.reruns import Reruns
@@ -34,9 +34,9 @@ from phantomdb.server.users.tickets import open_ticket
 if TYPE_CHECKING:
     from graphql import GraphQLFormattedError
 
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSession, GraphqlSubscription
     from phantomdb.frontends.graphql.limits import Limits
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.service import Service
 

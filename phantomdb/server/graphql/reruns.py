@@ -16,9 +16,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.aio_readers import Readers
-from phantomdb.core.support.budgets import Budget
-from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.core.tables.subscription import Subscription
+from phantomdb.query.support.budgets import Budget
+from phantomdb.query.support.cancellation import Cancellation
+from phantomdb.query.tables.subscription import Subscription
 from phantomdb.server.admission.budgets import run_budgeted
 
 if TYPE_CHECKING:

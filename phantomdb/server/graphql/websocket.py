@@ -21,9 +21,9 @@ import msgspec
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import StatementCancelled
-from phantomdb.core.tables.subscription import Subscription
 from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.query.errors import StatementCancelled
+from phantomdb.query.tables.subscription import Subscription
 from phantomdb.server.admission.client import OK, SLOW_S
 from phantomdb.server.callers import run_as
 from phantomdb.server.failures import RateLimited, code_of

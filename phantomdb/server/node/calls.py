@@ -29,14 +29,8 @@ from phantomdb.core.errors import (
     SnapshotClosed,
     WritesStopped,
 )
-from phantomdb.core.errors.statements import StatementCancelled, UndefinedCursor
-from phantomdb.core.query.result import Result
-from phantomdb.core.query.sessions.identity import require
-from phantomdb.core.query.sessions.program_transactions import keys_in
-from phantomdb.core.roles import Role, role_named
 from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import ISOLATIONS, TransactionKeyValue
-from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
 from phantomdb.core.version import __version__
 from phantomdb.protocol.answers import (
@@ -58,6 +52,12 @@ from phantomdb.protocol.calls import CALLS, checked
 from phantomdb.protocol.errors import AnswerLost, Overloaded, TransactionLost, Unauthorized, described
 from phantomdb.protocol.types import type_to_wire
 from phantomdb.protocol.values import unpacked
+from phantomdb.query.errors import StatementCancelled, UndefinedCursor
+from phantomdb.query.result import Result
+from phantomdb.query.roles import Role, role_named
+from phantomdb.query.sessions.identity import require
+from phantomdb.query.sessions.program_transactions import keys_in
+from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.cluster.request_term import Effects
 from phantomdb.server.node import frontend_calls, routes, unreadable
@@ -73,10 +73,10 @@ from phantomdb.server.node.streams import Stream, opened
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
-    from phantomdb.core.query.sessions.settings import SettingsSnapshot
     from phantomdb.core.storage.term import Term
     from phantomdb.core.storage.timestamps import AsOf
-    from phantomdb.core.support.shortcuts import Reason
+    from phantomdb.query.sessions.settings import SettingsSnapshot
+    from phantomdb.query.support.shortcuts import Reason
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 

@@ -23,9 +23,9 @@ from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.locks.holder import Obstacle
     from phantomdb.core.storage.term import Term
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 

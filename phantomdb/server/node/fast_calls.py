@@ -13,20 +13,20 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, cast
 
-from phantomdb.core._ext.rows.documents.rows import STALE
-from phantomdb.core._ext.rows.work_limit import limited
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.support.work_limit import limited
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.protocol.answers import Done, Message, Wire
+from phantomdb.query._ext.rows.documents.rows import STALE
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import KeyTransaction
-    from phantomdb.core.transactions import Transaction
+    from phantomdb.embedded.transactions import Transaction
     from phantomdb.frontends.document.collection import Collection
     from phantomdb.protocol._ext.fast_answers import FastAnswers
+    from phantomdb.query.result import Result
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.node.dispatcher import Dispatcher
     from phantomdb.server.node.placement import Placement
     from phantomdb.server.node.session_calls import SessionCalls

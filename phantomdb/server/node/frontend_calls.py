@@ -13,9 +13,9 @@ from collections.abc import Callable
 from functools import cache
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.frontends import frontend, installed
 from phantomdb.protocol.values import packed
+from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.plugins import frontend, installed
 
 ENTRIES = ("execute", "__call__")
 _OWN_CALLS = {"sql": "sql", "postgres": "sql", "graphql": "graphql"}

@@ -10,17 +10,17 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CommitUnknown, PhantomError
-from phantomdb.core.errors.statements import SessionTerminated
-from phantomdb.core.frontends.moving import MovingConversation
+from phantomdb.query.errors import SessionTerminated
+from phantomdb.query.plugins.moving import MovingConversation
 from phantomdb.server.node.dispatcher import Dispatcher
 from phantomdb.server.node.mongo.peer import Conversation, WirePeer
 
 if TYPE_CHECKING:
     import socket
 
-    from phantomdb.core.frontends import interfaces
-    from phantomdb.core.frontends.interfaces import HostedFrontend
     from phantomdb.core.storage.term import Term
+    from phantomdb.query.plugins import interfaces
+    from phantomdb.query.plugins.interfaces import HostedFrontend
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.hosting import NodeHost
     from phantomdb.server.node.server_state import ServerState
@@ -73,7 +73,7 @@ class HostedPeer(WirePeer):
         self._dispatcher = Dispatcher(server, self, self.client)
 
     def _begin(self) -> Conversation:
-        from phantomdb.core.activity.messages import Tls
+        from phantomdb.query.activity.messages import Tls
         from phantomdb.server.node.hosting import NodeHost
 
         cipher = self.connection.cipher() if hasattr(self.connection, "cipher") else None

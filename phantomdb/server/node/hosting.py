@@ -1,4 +1,4 @@
-"""The server as a plug-in's conversation sees it: the Host of core/frontends/interfaces.py."""
+"""The server as a plug-in's conversation sees it: the Host of query/plugins/interfaces.py."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from phantomdb.core.activity.messages import Tls
-from phantomdb.core.activity.reports import of_all_nodes
 from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
-from phantomdb.core.errors.statements import StatementCancelled, TooManyConnections, UndefinedDatabase
-from phantomdb.core.query.sessions.partial_commits import note_partial_commit
-from phantomdb.core.roles import Role
 from phantomdb.core.storage.locks import advisory
 from phantomdb.core.storage.term import LOST
-from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.errors import Unauthorized
+from phantomdb.query.activity.messages import Tls
+from phantomdb.query.activity.reports import of_all_nodes
+from phantomdb.query.errors import StatementCancelled, TooManyConnections, UndefinedDatabase
+from phantomdb.query.roles import Role
+from phantomdb.query.sessions.partial_commits import note_partial_commit
+from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.admission.local import require_admins_name
@@ -25,11 +25,11 @@ from phantomdb.server.cluster.request_term import Effects, needs
 from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import Database, RoleDefinition
-    from phantomdb.core.frontends.interfaces import RequestKind, Scram
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.query.catalog.objects import Database, RoleDefinition
+    from phantomdb.query.plugins.interfaces import RequestKind, Scram
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.rows import RowTransaction
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.dispatcher import Dispatcher
     from phantomdb.server.node.server_state import ServerState

@@ -20,8 +20,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.frontends import frontend
-from phantomdb.core.frontends.interfaces import FIRST_BYTES, HostedFrontend
 from phantomdb.core.support.events import READABLE
 from phantomdb.core.support.machine import processor_count
 from phantomdb.core.support.stopping import thread
@@ -29,6 +27,8 @@ from phantomdb.protocol._ext.rounds import EagerPoll, Rounds
 from phantomdb.protocol._ext.sending import RECEIVED_BYTES
 from phantomdb.protocol.frames import is_greeting
 from phantomdb.protocol.sockets import ATTACH_GREETING, ask_whether_alive, peer_user
+from phantomdb.query.plugins import frontend
+from phantomdb.query.plugins.interfaces import FIRST_BYTES, HostedFrontend
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.admission.client import Origin
 from phantomdb.server.admission.local import is_own_user
@@ -43,8 +43,8 @@ from phantomdb.server.node.shadows.frames import MAGIC, MONGO_MAGIC
 if TYPE_CHECKING:
     import ssl
 
-    from phantomdb.core.database import Database
-    from phantomdb.core.frontends.interfaces import WireFrontend
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.plugins.interfaces import WireFrontend
     from phantomdb.server.cluster.view import Host
     from phantomdb.server.keys import KeyRing
     from phantomdb.server.node.shadows.links import Link, Links

@@ -5,17 +5,17 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core import context
-from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.query import context
+from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.cluster.request_term import needs
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from phantomdb.core.errors import PhantomError
-    from phantomdb.core.frontends.interfaces import Connection, WireFrontend
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
+    from phantomdb.query.plugins.interfaces import Connection, WireFrontend
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 

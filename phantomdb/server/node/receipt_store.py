@@ -32,8 +32,8 @@ from phantomdb.protocol.values import codec, packed
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.storage.store import LocalStore
+    from phantomdb.query.engine import QueryEngine
 
 PREFIX = 0x72  # b"r"
 SHARDED_PREFIX = 0x73  # b"s"

@@ -28,14 +28,14 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import CommitUnknown, InvalidArgument, NotLeader, RetryableConflict
-from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
 from phantomdb.core.storage.transactions import KeyTransaction, Tries
 from phantomdb.core.support import clock
-from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.answers import Documents, Done, Rows, State, Wire
 from phantomdb.protocol.errors import STATE_LOST, AnswerLost
 from phantomdb.protocol.values import unpacked
+from phantomdb.query.sessions.session import RETRY_TIMEOUT_S
+from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.node.receipt_store import (
     SESSION_BYTES,
     ReceiptStore,
@@ -47,8 +47,8 @@ from phantomdb.server.node.receipt_store import (
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.query.sessions.settings import SettingsSnapshot
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.sessions.settings import SettingsSnapshot
     from phantomdb.server.cluster.request_term import Effects
 
 WINDOW_MAX = 100  # unanswered calls that a client may have to repeat

@@ -6,17 +6,17 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY
-from phantomdb.core.catalog.sharding import shard_names
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans import plan
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT
-from phantomdb.core.values import Kind
+from phantomdb.query.catalog.objects import FLEXIBLE_KEY
+from phantomdb.query.catalog.sharding import shard_names
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans import plan
+from phantomdb.query.values import Kind
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.frontend import SqlSession
     from phantomdb.frontends.sql.parameters import Parameters
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.cluster.view import MemberView
 
 Route = list[tuple[int | str, int]]  # for each hashed column: the index or name of its parameter, and its Kind

@@ -11,8 +11,8 @@ from collections.abc import Callable, Hashable
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, cast, runtime_checkable
 
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.support.events import READABLE, WRITABLE, new_poller
+from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.server.node.brief_waits import BriefWaits
 from phantomdb.server.node.changes import Changes
 from phantomdb.server.node.private_port import Holders, PrivatePort
@@ -22,8 +22,8 @@ from phantomdb.server.requests.serial import SerialExecutor
 from phantomdb.server.requests.workers import Workers
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
     from phantomdb.core.storage.term import Term
+    from phantomdb.embedded.database import Database
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.cluster.view import Host

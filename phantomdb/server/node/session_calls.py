@@ -5,21 +5,21 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, SnapshotTooOld, TransactionClosed
-from phantomdb.core.roles import CLAIMS
 from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.answers import Answer, Done, State
 from phantomdb.protocol.errors import Overloaded, TransactionLost, Unauthorized
+from phantomdb.query.roles import CLAIMS
+from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.node.files import FileCalls
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.query.sessions.transaction_state import Savepoint
     from phantomdb.core.storage.transactions import Isolation
-    from phantomdb.core.transactions import Transaction
+    from phantomdb.embedded.database import Database
+    from phantomdb.embedded.transactions import Transaction
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.sessions.transaction_state import Savepoint
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.receipts import Receipts
 

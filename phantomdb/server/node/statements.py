@@ -11,16 +11,16 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.core._ext.text.shapes import Shape
-from phantomdb.core._ext.text.sql_text import lift
-from phantomdb.core.values import in_documents
-from phantomdb.core.values.outputs import document_rows
 from phantomdb.protocol.types import type_to_wire
+from phantomdb.query._ext.text.shapes import Shape
+from phantomdb.query._ext.text.sql_text import lift
+from phantomdb.query.values import in_documents
+from phantomdb.query.values.outputs import document_rows
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.fast.statements import Prepared
-    from phantomdb.core.query.result import Result
     from phantomdb.frontends.sql.frontend import SqlSession
+    from phantomdb.query.fast.statements import Prepared
+    from phantomdb.query.result import Result
 
 TEXTS_MAX = 1000  # that a connection may refer to by number; and that it runs inline
 TEXT_LENGTH_MAX = 1 << 14  # longer statements contain their values, and are not repeated

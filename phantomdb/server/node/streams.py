@@ -11,20 +11,20 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.roles import Role
-from phantomdb.core.tables.changes import key_types
-from phantomdb.core.tables.rows import HIDDEN
-from phantomdb.core.values.outputs import document_rows, python_rows_of_documents
 from phantomdb.protocol.answers import Item
 from phantomdb.protocol.types import type_to_wire
+from phantomdb.query.roles import Role
+from phantomdb.query.tables.changes import key_types
+from phantomdb.query.tables.rows import HIDDEN
+from phantomdb.query.values.outputs import document_rows, python_rows_of_documents
 
 if TYPE_CHECKING:
-    from phantomdb.core.consumers.batches import ConsumerBatch
-    from phantomdb.core.database import Database
-    from phantomdb.core.notifications.messages import Notification
-    from phantomdb.core.query.live.queries import LiveUpdate
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.changes import RowBatch
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.consumers.batches import ConsumerBatch
+    from phantomdb.query.live.queries import LiveUpdate
+    from phantomdb.query.notifications.messages import Notification
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.changes import RowBatch
 
 LOOK_S = 1.0  # how soon a watch notices that it was closed
 NOTIFIED_BYTES = 1 << 20  # in one item, roughly
@@ -81,7 +81,7 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
         changes._form = document_rows
         return Stream(database, changes.next, changes.close, lambda: changes.is_closed, _row_batch, int)
     if kind == "consumer":
-        from phantomdb.core.consumers.stream import ConsumerStream
+        from phantomdb.query.consumers.stream import ConsumerStream
 
         name, tables, since = arguments
         batches = ConsumerStream(session, database, name, tables, since, None)
@@ -130,7 +130,7 @@ def _live(database: Database, session: Session, arguments: tuple[object, ...]) -
 
 def _listened(database: Database, session: Session, channels: list[str], since: int | None = None) -> Stream:
     """An item has whole commits, since a client resumes after a commit."""
-    from phantomdb.core.notifications.hub import Listener
+    from phantomdb.query.notifications.hub import Listener
 
     listener = Listener(session.engine, session.name, channels, since)
 

@@ -8,13 +8,13 @@ from contextvars import Context, ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core import context
 from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
-from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
-from phantomdb.core.query.sessions.pipelining import Pipeline
-from phantomdb.core.support.budgets import run_within
-from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
+from phantomdb.query import context
+from phantomdb.query.fast.brevity import AT_ONCE_ERRORS
+from phantomdb.query.sessions.pipelining import Pipeline
+from phantomdb.query.support.budgets import run_within
+from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.admission.budgets import run_budgeted
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT
 from phantomdb.server.cluster.request_term import Effects, OnlyReads
@@ -24,9 +24,9 @@ from phantomdb.server.users.exposure import EXPOSURE
 from phantomdb.server.users.tickets import open_ticket
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.pooled import PooledSession
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
+    from phantomdb.query.sessions.pooled import PooledSession
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.requests.leases import Lease
     from phantomdb.server.requests.provider import Provider

@@ -16,9 +16,9 @@ from time import monotonic
 from typing import TYPE_CHECKING, Generic, TypeVar, cast
 
 from phantomdb.core.errors import CommitUnknown
-from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.support.stopping import step_aside
 from phantomdb.protocol.errors import Overloaded
+from phantomdb.query.errors import StatementCancelled, StatementTimeout
 from phantomdb.server.admission.turns import Turn
 from phantomdb.server.requests.jobs import Job
 from phantomdb.server.users.tickets import open_ticket

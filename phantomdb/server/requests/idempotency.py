@@ -21,10 +21,10 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.protocol.errors import AnswerLost
 from phantomdb.protocol.values import packed, unpacked
+from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.server import failures
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.node.receipt_store import SESSION_BYTES, ReceiptStore, receipt_key
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.requests.provider import Provider
 
 HEADER, REPLAYED, KEY_CHARACTERS_MAX = "idempotency-key", "Idempotent-Replayed", 255

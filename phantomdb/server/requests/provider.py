@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
-    from phantomdb.core.support.budgets import Budget
-    from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.support.budgets import Budget
+    from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.callers import Callers

@@ -1,5 +1,5 @@
 """Serial execution with group commit, as in H-Store: short transactions run one after the other, so they neither
-conflict nor fight for the GIL, and one sync serves them all (core/query/sessions/pipelining.py).
+conflict nor fight for the GIL, and one sync serves them all (query/sessions/pipelining.py).
 
     event loop    reads requests | waits for the slice | reads, answers | waits | ...
     a thread                     | job, job, job       | sync ... answers
@@ -20,8 +20,8 @@ from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.stopping import thread
+from phantomdb.query.support.bounded import Bounded
 from phantomdb.server.requests.jobs import Job, settle_group
 
 if TYPE_CHECKING:

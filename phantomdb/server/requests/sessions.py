@@ -5,14 +5,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query.sessions.pooled import PooledSession
-from phantomdb.core.roles import role_named
-from phantomdb.core.support.bounded import Bounded
+from phantomdb.query.roles import role_named
+from phantomdb.query.sessions.pooled import PooledSession
+from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.roles import AnyRole
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.roles import AnyRole
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.authentication import Caller
 
 LOGINS_MAX = 256  # with idle sessions

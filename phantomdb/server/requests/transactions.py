@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.support.bounded import Bounded
+from phantomdb.query.support.bounded import Bounded
 from phantomdb.server.failures import NotFound, RequestError
 from phantomdb.server.node.receipt_store import SESSION_BYTES, ReceiptStore, receipt_key
 from phantomdb.server.node.receipts import core_of
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     from starlette.requests import Request
 
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import KeyTransaction
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.admission.quotas import Place
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 from starlette.responses import Response
 
-from phantomdb.core.query.sessions.identity import require
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
+from phantomdb.query.sessions.identity import require
 from phantomdb.server.routes.declared import SAFE
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 from phantomdb.server.users.report import AccessReport, access_report

@@ -15,9 +15,9 @@ from typing import Any, TypeVar
 import msgspec
 from starlette.requests import ClientDisconnect, Request
 
-from phantomdb.core._ext.text.json_fractions import long_fractions
-from phantomdb.core.support.budgets import current_budget
-from phantomdb.core.values.json import read_fraction
+from phantomdb.query._ext.text.json_fractions import long_fractions
+from phantomdb.query.support.budgets import current_budget
+from phantomdb.query.values.json import read_fraction
 
 T = TypeVar("T")
 MANY_VALUES = 100_000  # a decoder in C takes about 10 ms for so many

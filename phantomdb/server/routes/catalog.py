@@ -7,22 +7,22 @@ from typing import TYPE_CHECKING, Literal
 import msgspec
 from starlette.responses import Response
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Database, Policy, Schema, Table, View
-from phantomdb.core.catalog.references import path_of, relations_from
-from phantomdb.core.catalog.system.definitions import index_definition, predicate_of, trigger_definition
-from phantomdb.core.catalog.system.written import default_of, index_part
 from phantomdb.core.errors import GroupUnavailable
-from phantomdb.core.functions.text.quoting import quote_ident
-from phantomdb.core.indexes.searchable import searchables
-from phantomdb.core.query.planning.counts import row_count
-from phantomdb.core.values.json_outputs import encode
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Database, Policy, Schema, Table, View
+from phantomdb.query.catalog.references import path_of, relations_from
+from phantomdb.query.catalog.system.definitions import index_definition, predicate_of, trigger_definition
+from phantomdb.query.catalog.system.written import default_of, index_part
+from phantomdb.query.functions.text.quoting import quote_ident
+from phantomdb.query.indexes.searchable import searchables
+from phantomdb.query.planning.counts import row_count
+from phantomdb.query.values.json_outputs import encode
 from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
 
 
 class CatalogColumn(msgspec.Struct, omit_defaults=True):

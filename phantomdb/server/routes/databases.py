@@ -16,16 +16,16 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import quote, unquote
 
-from phantomdb.core.access.rights import grants_of, rights_of
-from phantomdb.core.catalog.objects import DEFAULT_DATABASE
-from phantomdb.core.errors.statements import InsufficientPrivilege, UndefinedDatabase, UndefinedSchema
-from phantomdb.core.roles import PUBLIC, AnyRole
+from phantomdb.query.access.rights import grants_of, rights_of
+from phantomdb.query.catalog.objects import DEFAULT_DATABASE
+from phantomdb.query.errors import InsufficientPrivilege, UndefinedDatabase, UndefinedSchema
+from phantomdb.query.roles import PUBLIC, AnyRole
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp, Receive, Scope, Send
 
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.authentication import Caller
 
 PREFIX = "/databases/"

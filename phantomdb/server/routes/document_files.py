@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterator
 from decimal import Decimal
 from typing import IO, TYPE_CHECKING, Any, cast
 
-from phantomdb.core._ext.values import document
-from phantomdb.core.files.export import write
-from phantomdb.core.query.result import RowStream
-from phantomdb.core.values import ANY, TEXT
+from phantomdb.core._ext.codec import document
+from phantomdb.query.files.export import write
+from phantomdb.query.result import RowStream
+from phantomdb.query.values import ANY, TEXT
 from phantomdb.server.routes.streams import CSV, EXCEL, FILE_FORMATS, FOR_PEOPLE, LINES
 
 if TYPE_CHECKING:

@@ -23,9 +23,9 @@ from bson.errors import BSONError
 from pymongo.errors import PyMongoError
 from starlette.responses import Response
 
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.values.json import read_fraction
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA
+from phantomdb.query.values.json import read_fraction
 from phantomdb.server.failures import Invalid, NotFound, RequestError
 from phantomdb.server.routes.bodies import decoder_for, has_decimals
 from phantomdb.server.routes.databases import TARGET
@@ -36,7 +36,7 @@ from phantomdb.server.routes.pages import Pages
 from phantomdb.server.routes.streams import Pieces, streamed, wanted
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
 
 OPTIONS = json_util.JSONOptions(json_mode=json_util.JSONMode.RELAXED, uuid_representation=UuidRepresentation.STANDARD)
 _OBJECT_ID = re.compile(r"[0-9a-f]{24}", re.IGNORECASE)

@@ -7,8 +7,8 @@ from typing import IO, Any, Literal
 import msgspec
 from starlette.responses import Response
 
-from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.support import system
+from phantomdb.query.sessions.session import Session
 from phantomdb.server.failures import WrongMediaType
 from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
@@ -71,9 +71,9 @@ async def post(call: Call[None]) -> Response:
 
 
 def _load(session: Session, call: Call[None], file: IO[bytes]) -> Imported:
-    from phantomdb.core.files.detection.source import Dialect
-    from phantomdb.core.files.importing import Import, Importer, Quiet
-    from phantomdb.core.files.names import Name
+    from phantomdb.query.files.detection.source import Dialect
+    from phantomdb.query.files.importing import Import, Importer, Quiet
+    from phantomdb.query.files.names import Name
 
     session.identity.require_writing("load files")
     upload: Upload = call.query

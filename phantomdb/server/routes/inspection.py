@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 from starlette.responses import Response
 
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans import facts, plan
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans import facts, plan
 from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.syntax.parse import Statement
+    from phantomdb.query.sessions.session import Session
 
 
 class Text(msgspec.Struct, forbid_unknown_fields=True):

@@ -8,8 +8,8 @@ from datetime import datetime
 import msgspec
 from starlette.responses import Response
 
-from phantomdb.core.query.sessions.identity import require
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
+from phantomdb.query.sessions.identity import require
 from phantomdb.server.routes.declared import OF_NODE, SAFE
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 

@@ -23,7 +23,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from phantomdb.core.errors import LimitExceeded
-from phantomdb.core.memory.account import Room
+from phantomdb.query.memory.account import Room
 from phantomdb.server.admission.quotas import readers_part
 from phantomdb.server.failures import NotFound
 from phantomdb.server.requests.flows import left
@@ -32,7 +32,7 @@ from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
 
 FIRST_BATCH = 8  # items encoded at first; later as many as their size allows
 BATCH, BATCH_BYTES = 1000, 256 << 10

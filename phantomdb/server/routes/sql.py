@@ -17,12 +17,12 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import msgspec
 from starlette.responses import Response
 
-from phantomdb.core._ext.values.objects import classes_of
-from phantomdb.core.errors.statements import InvalidTransactionState
-from phantomdb.core.values import Type
-from phantomdb.core.values.casts import writer
-from phantomdb.core.values.json_outputs import encode, json_converter
-from phantomdb.core.values.outputs import Converter, row_converter
+from phantomdb.core._ext.codec.objects import classes_of
+from phantomdb.query.errors import InvalidTransactionState
+from phantomdb.query.values import Type
+from phantomdb.query.values.casts import writer
+from phantomdb.query.values.json_outputs import encode, json_converter
+from phantomdb.query.values.outputs import Converter, row_converter
 from phantomdb.server.requests.execution import Execution
 from phantomdb.server.requests.transactions import OpenTransaction
 from phantomdb.server.routes.databases import TARGET
@@ -32,8 +32,8 @@ from phantomdb.server.routes.pages import Pages
 from phantomdb.server.routes.streams import FILE_FORMATS, Pieces, streamed, wanted, write_rows
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.result import RowStream
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.result import RowStream
+    from phantomdb.query.sessions.session import Session
 
 T = TypeVar("T")
 LONG_AMOUNTS_FROM = 1e7  # a smaller number with more than 15 digits has more than 8 decimals

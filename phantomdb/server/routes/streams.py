@@ -18,17 +18,17 @@ from typing import IO, TYPE_CHECKING, Any, cast
 from starlette.responses import Response, StreamingResponse
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.files.export import write as transfer
-from phantomdb.core.files.files import FileFormat
-from phantomdb.core.query.result.portions import portions
-from phantomdb.core.values.json_outputs import json_lines
+from phantomdb.query.files.export import write as transfer
+from phantomdb.query.files.files import FileFormat
+from phantomdb.query.result.portions import portions
+from phantomdb.query.values.json_outputs import json_lines
 from phantomdb.server.failures import NotAcceptable, code_of
 from phantomdb.server.requests.flows import left
 from phantomdb.server.routes.operations import Call
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.result import RowStream
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.result import RowStream
+    from phantomdb.query.sessions.session import Session
 
 log = logging.getLogger("phantomdb.server")
 BATCH_ROWS = 1000  # written at a time

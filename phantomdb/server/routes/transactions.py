@@ -17,8 +17,8 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.core.errors.statements import QueryError, TransactionAborted
 from phantomdb.core.storage.transactions import Isolation
+from phantomdb.query.errors import QueryError, TransactionAborted
 from phantomdb.server import failures
 from phantomdb.server.callers import ADDRESS
 from phantomdb.server.failures import NotFound
@@ -31,7 +31,7 @@ from phantomdb.server.routes.declared import SAFE, Traits
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.requests.transactions import OpenTransaction, Outcome
 
 

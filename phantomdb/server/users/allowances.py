@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import MemoryBudgetExceeded
+from phantomdb.query.errors import MemoryBudgetExceeded
 from phantomdb.server.failures import RateLimited
 
 if TYPE_CHECKING:

@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.query.engine import QueryEngine
     from phantomdb.server.options import ServerOptions
 
 GRAPHQL, COLLECTIONS = "graphql", "collections"

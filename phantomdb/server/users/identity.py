@@ -13,9 +13,9 @@ from typing import NamedTuple
 import msgspec
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.errors.statements import InvalidDefinition
-from phantomdb.core.python_functions.context import Context
-from phantomdb.core.roles import claims_text
+from phantomdb.query.errors import InvalidDefinition
+from phantomdb.query.python_functions.context import Context
+from phantomdb.query.roles import claims_text
 from phantomdb.server.users.user import User, anonymous, is_users_role
 
 _SIGNER = b"the login hook"  # only anonymous users have none

@@ -18,20 +18,20 @@ from typing import TYPE_CHECKING
 
 from starlette.requests import HTTPConnection
 
-from phantomdb.core.activity.backends import code_of
-from phantomdb.core.activity.history import Statement
-from phantomdb.core.activity.mistakes import report_mistake
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.python_functions.results import require_finished
-from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.query.activity.backends import code_of
+from phantomdb.query.activity.history import Statement
+from phantomdb.query.activity.mistakes import report_mistake
+from phantomdb.query.python_functions.results import require_finished
+from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.users.identity import Identity, LoginHook, user_of
 
 if TYPE_CHECKING:
     from starlette.types import Scope
 
-    from phantomdb.core.python_functions.context import Context
+    from phantomdb.query.python_functions.context import Context
 
 LANGUAGE = "python"  # of the hook, as a statement
 THREADS = 16  # of their own, so that requests which nobody has admitted yet take none from the others

@@ -1,4 +1,4 @@
-"""What roles can reach (core/access/reach.py), and what of that a server offers to its users.
+"""What roles can reach (query/access/reach.py), and what of that a server offers to its users.
 
 The routes of an object are asked of the frontends. `phantomdb access` and GET /access show this report.
 """
@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core.access.reach import Reach, reach_of
-from phantomdb.core.access.roles import require_role
-from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table
-from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, Role, role_named
+from phantomdb.query.access.reach import Reach, reach_of
+from phantomdb.query.access.roles import require_role
+from phantomdb.query.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table
+from phantomdb.query.roles import BUILT_IN, OWNER, PUBLIC, Role, role_named
 from phantomdb.server.routes.databases import admits_users, prefix_of
 from phantomdb.server.users.exposure import COLLECTIONS, GRAPHQL, Exposure
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.database import Database
+    from phantomdb.embedded.database import Database
+    from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.server.options import ServerOptions
 
 log = logging.getLogger("phantomdb.server")

@@ -12,13 +12,13 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core.access.rights import rights_of
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.errors import Unauthorized
+from phantomdb.query.access.rights import rights_of
 from phantomdb.server.users.user import is_users_role
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.server.options import ServerOptions
 
 

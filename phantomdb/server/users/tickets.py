@@ -14,7 +14,7 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from typing import TYPE_CHECKING
 
-from phantomdb.core.support.budgets import Budget
+from phantomdb.query.support.budgets import Budget
 
 if TYPE_CHECKING:
     from phantomdb.server.users.allowances import Allowance

@@ -10,15 +10,15 @@ import jwt
 import msgspec
 
 from phantomdb.core.support import clock
-from phantomdb.core.support.bounded import Bounded
 from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.query.support.bounded import Bounded
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.users.key_set import SigningKey, key_set
 from phantomdb.server.users.role_claim import RoleClaim
 from phantomdb.server.users.user import User
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.storage import CatalogCache
+    from phantomdb.query.catalog.storage import CatalogCache
     from phantomdb.server.options import ServerOptions
 
 TOKEN_CHARACTERS_MAX = 32_768

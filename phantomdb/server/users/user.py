@@ -10,8 +10,8 @@ from typing import NamedTuple, TypeGuard
 
 import msgspec
 
-from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC
 from phantomdb.core.support import clock
+from phantomdb.query.roles import BUILT_IN, OWNER, PUBLIC
 
 LABEL_CHARACTERS = 200
 

@@ -15,11 +15,11 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import NamedTuple, Protocol
 
-from phantomdb.core.frontends import frontend
-from phantomdb.core.frontends.interfaces import HostedFrontend
-from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.events import READABLE, Waker, new_poller
 from phantomdb.protocol.frames import is_greeting
+from phantomdb.query.plugins import frontend
+from phantomdb.query.plugins.interfaces import HostedFrontend
+from phantomdb.query.support.bounded import Bounded
 from phantomdb.server.node.loop import HOSTED, REST_S, STRANGERS_MAX
 from phantomdb.server.node.server_state import STRANGER_S
 from phantomdb.server.node.shadows.frames import MAGIC, MONGO_MAGIC

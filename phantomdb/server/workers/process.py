@@ -18,9 +18,9 @@ import msgspec
 from phantomdb.attached.database import AttachedDatabase
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support import clock
-from phantomdb.core.types.registry import load_installed
 from phantomdb.frontends.postgres import login
 from phantomdb.protocol.sockets import ATTACH_GREETING
+from phantomdb.query.types.registry import load_installed
 from phantomdb.server import logs
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.apps import ServedApp, load_app

@@ -17,10 +17,10 @@ from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.runtime.supervisor import LASTING_S
 from phantomdb.core.errors import DiskFull
-from phantomdb.testing.invariants import Violation
-from phantomdb.testing.transactions.node import SimulatedNode
-from phantomdb.testing.transactions.simulation import Scene, failing_on_errors
-from phantomdb.testing.world import World
+from tests.simulator.invariants import Violation
+from tests.simulator.transactions.node import SimulatedNode
+from tests.simulator.transactions.simulation import Scene, failing_on_errors
+from tests.simulator.world import World
 from tests.support.cluster.scenes import A1, B1, B, script
 
 pytestmark = pytest.mark.slow

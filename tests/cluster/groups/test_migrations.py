@@ -9,17 +9,17 @@ from pathlib import Path
 
 import pytest
 
+from phantomdb.backups import parts
+from phantomdb.backups.places import Folder
 from phantomdb.cluster.transactions.router import ClusterRouter
-from phantomdb.core.backups import parts
-from phantomdb.core.backups.places import Folder
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import UniqueViolation
-from phantomdb.core.query.fragments import changes
-from phantomdb.core.query.fragments.definitions import FragmentWork
-from phantomdb.core.query.rows import executor
 from phantomdb.core.storage.sharding import moves
 from phantomdb.core.storage.sharding.copier import Copier
-from phantomdb.core.tables import sharding, work
+from phantomdb.query.errors import UniqueViolation
+from phantomdb.query.executors.rows import executor
+from phantomdb.query.fragments import changes
+from phantomdb.query.fragments.definitions import FragmentWork
+from phantomdb.query.tables import sharding, work
 from phantomdb.server.backups import in_groups
 from phantomdb.server.backups.schedule import Schedules
 from phantomdb.server.options import ServerOptions

@@ -14,8 +14,8 @@ from phantomdb.cluster.transactions.draining import DRAIN_S
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.serving import ParticipantServer
 from phantomdb.core.storage.sharding.participant import Participant
-from phantomdb.testing.invariants import Violation
-from phantomdb.testing.transactions.history import Key
+from tests.simulator.invariants import Violation
+from tests.simulator.transactions.history import Key
 from tests.support.cluster.mutants import Mutant
 from tests.support.cluster.scenes import A1, B1, B2, SWEPT_S, A, Script, script
 

@@ -6,7 +6,7 @@ import pytest
 
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import ExclusionViolation
+from phantomdb.query.errors import ExclusionViolation
 from tests.support.cluster.lock_clients import Clients, lead_root
 from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.exclusion_schedules import SCHEDULES, TABLE, book

@@ -11,9 +11,9 @@ import pytest
 
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.runtime.routes import DETOUR_S, RESEND_S, Routes
-from phantomdb.testing.invariants import Violation
-from phantomdb.testing.transactions.history import Key
-from phantomdb.testing.transactions.simulation import SETTLE_S, TransactionSimulation, failing_on_errors
+from tests.simulator.invariants import Violation
+from tests.simulator.transactions.history import Key
+from tests.simulator.transactions.simulation import SETTLE_S, TransactionSimulation, failing_on_errors
 
 Link = tuple[int, int]
 

@@ -19,9 +19,9 @@ from phantomdb.cluster import identity as identities
 from phantomdb.cluster.key_renewal import KeyRenewal
 from phantomdb.cluster.keys import KeyMessage, Keys, KeySet, Stage
 from phantomdb.cluster.transport import Transport
-from phantomdb.core.roles import Role
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.protocol.questions import ask, nodes_at
+from phantomdb.query.roles import Role
 from phantomdb.server.cluster import database_host
 from phantomdb.server.keys import add
 from phantomdb.server.node.gate import public_of

@@ -24,7 +24,7 @@ import phantomdb
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Turn
 from phantomdb.cluster.replica import ROOT, LocalReplica
-from phantomdb.testing.linearizability import Call, is_linearizable
+from tests.simulator.linearizability import Call, is_linearizable
 from tests.support.cluster import node_process
 
 pytestmark = pytest.mark.slow

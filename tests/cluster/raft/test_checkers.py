@@ -8,10 +8,10 @@ from unittest import mock
 import pytest
 
 from phantomdb.cluster.raft import Raft
-from phantomdb.testing.invariants import Invariants, Violation
-from phantomdb.testing.linearizability import Call, is_linearizable
-from phantomdb.testing.machine import Store
-from phantomdb.testing.simulation import Simulation
+from tests.simulator.invariants import Invariants, Violation
+from tests.simulator.linearizability import Call, is_linearizable
+from tests.simulator.machine import Store
+from tests.simulator.simulation import Simulation
 from tests.support.cluster.mutants import MUTANTS, Mutant
 
 SEEDS = 400

@@ -10,7 +10,7 @@ from phantomdb.cluster.log import LogFull, Section, State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import Append, AppendReply, Behind, Heartbeat, Refusal
 from phantomdb.cluster.raft_state import Impossible
-from phantomdb.testing.memory_log import MemoryLog
+from tests.simulator.memory_log import MemoryLog
 from tests.support.cluster.steps import Group
 
 MEMBERS = Members((1, 2, 3), newest_id=3)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from phantomdb.testing.simulation import Simulation
+from tests.simulator.simulation import Simulation
 
 pytestmark = pytest.mark.slow
 

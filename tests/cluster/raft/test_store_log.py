@@ -6,8 +6,8 @@ import pytest
 
 from phantomdb.cluster.log import State
 from phantomdb.cluster.members import Members
-from phantomdb.testing import faults, group
-from phantomdb.testing.simulation import Simulation
+from tests.simulator import faults, group
+from tests.simulator.simulation import Simulation
 from tests.support.cluster.disk_log import PREFIX, DiskLog
 
 

@@ -12,7 +12,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import SessionTerminated
+from phantomdb.query.errors import SessionTerminated
 from phantomdb.server.cluster.member import Member
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
 from tests.support.query.activity import LOCK, SETUP, SLEEP, pid_of

@@ -15,12 +15,12 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.core.errors.statements import LockNotAvailable, StatementCancelled
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.errors import ConnectionLost, TransactionLost
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.transport import Transport
+from phantomdb.query.errors import LockNotAvailable, StatementCancelled
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.receipt_store import ReceiptStore, fence_key

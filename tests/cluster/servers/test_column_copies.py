@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import phantomdb
-from phantomdb.core.query.copies import making
+from phantomdb.query.executors.copies import making
 from tests.support.cluster.servers import Nearby
 
 

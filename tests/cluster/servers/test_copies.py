@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 import phantomdb
 from phantomdb.cli.app import app
-from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.query.errors import FeatureNotSupported
 from tests.support.cluster.sharded_nodes import Cluster
 
 

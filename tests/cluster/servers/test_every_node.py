@@ -18,7 +18,7 @@ from websockets.typing import Subprotocol
 
 import phantomdb
 from phantomdb.cli.app import app
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server.certificates import LOOK_S
 from phantomdb.server.keys import add
 from tests.support.cluster.servers import Server, are_equal, eventually, status

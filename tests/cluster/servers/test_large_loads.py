@@ -10,7 +10,7 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import UniqueViolation
+from phantomdb.query.errors import UniqueViolation
 from tests.support.cluster.servers import Nearby, eventually
 
 ROWS = 40_000  # 5 MB, and a transaction spills beyond 1.2 MB

@@ -13,7 +13,7 @@ import pymongo
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.query.errors import FeatureNotSupported
 from tests.support.cluster.servers import eventually, spread
 from tests.support.cluster.with_workers import Node, lead, three_nodes
 

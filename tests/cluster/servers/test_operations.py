@@ -24,9 +24,9 @@ from phantomdb.cluster.control import membership
 from phantomdb.cluster.messages import TakeOver
 from phantomdb.cluster.runtime import system_host
 from phantomdb.core.errors import CorruptionError, InvalidArgument
-from phantomdb.core.roles import Role
 from phantomdb.protocol import questions
 from phantomdb.protocol.errors import ConnectionLost
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.cluster import member as members
 from phantomdb.server.cluster.digest import digest

@@ -16,9 +16,9 @@ import phantomdb
 from phantomdb.cluster.control import condition
 from phantomdb.cluster.identity import Location, packed
 from phantomdb.core.errors import InvalidArgument, NotLeader
-from phantomdb.core.roles import Role
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.protocol.questions import ask, ask_once, nodes_at
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.cluster.outdated import NodeOutdated
 from phantomdb.server.listening import reserve

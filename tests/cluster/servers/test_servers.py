@@ -22,7 +22,7 @@ from phantomdb.client.cluster import ask, nodes_at
 from phantomdb.client.errors import Unauthorized
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import InvalidArgument, NodeFolder
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server.cluster import database_host
 from phantomdb.server.keys import add
 from phantomdb.server.node.calls import Calls

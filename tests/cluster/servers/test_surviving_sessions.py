@@ -13,12 +13,12 @@ import psycopg
 import pytest
 
 from phantomdb.cluster.locks import claims, remote
-from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
-from phantomdb.core.tables.temporary import left_ids
 from phantomdb.protocol.errors import AnswerLost, ConnectionLost, TransactionLost
 from phantomdb.protocol.questions import ask, nodes_at
+from phantomdb.query.activity.backends import Backends
+from phantomdb.query.tables.temporary import left_ids
 from phantomdb.server.cluster import temporary
 from phantomdb.server.cluster.temporary import TemporaryTables
 from tests.support.cluster.servers import eventually, status

@@ -15,7 +15,7 @@ from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import CommitUnknown, NotLeader
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
-from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.cluster.request_term import Effects
 from tests.support.blocks import outside
 from tests.support.cluster.servers import eventually

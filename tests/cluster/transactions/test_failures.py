@@ -26,10 +26,10 @@ from phantomdb.core.storage.memory_disk import MemoryFile
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import Step
 from phantomdb.core.storage.transactions import Isolation
-from phantomdb.testing.invariants import Violation
-from phantomdb.testing.transactions import simulation
-from phantomdb.testing.transactions.history import Key
-from phantomdb.testing.transactions.sessions import Session
+from tests.simulator.invariants import Violation
+from tests.simulator.transactions import simulation
+from tests.simulator.transactions.history import Key
+from tests.simulator.transactions.sessions import Session
 from tests.support.cluster.mutants import Mutant
 from tests.support.cluster.scenes import A1, A2, B1, B2, LEADERS, R1, R2, SWEPT_S, A, B, Script, script
 

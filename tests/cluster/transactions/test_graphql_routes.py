@@ -9,8 +9,8 @@ from typing import Any
 import httpx
 import pytest
 
-from phantomdb.core.query.planning.routes import hash_slot_function
-from phantomdb.core.values import Kind
+from phantomdb.query.planning.routes import hash_slot_function
+from phantomdb.query.values import Kind
 from phantomdb.server.cluster import relay
 from tests.support.cluster.servers import Nearby, eventually
 from tests.support.cluster.tenants import TABLES, http_of, sharded_nodes, tenants_at

@@ -15,9 +15,9 @@ import pytest
 from starlette.requests import ClientDisconnect
 
 from phantomdb.core.errors import GroupUnavailable, NotLeader
-from phantomdb.core.query.planning.routes import hash_slot_function
-from phantomdb.core.values import Kind
 from phantomdb.frontends.sql.routines import transactions
+from phantomdb.query.planning.routes import hash_slot_function
+from phantomdb.query.values import Kind
 from phantomdb.server.cluster import relay
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.delivery import Delivery

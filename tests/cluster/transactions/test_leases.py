@@ -15,9 +15,9 @@ from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.serving import ParticipantServer
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.sharding.participant import Participant
-from phantomdb.testing.invariants import Violation
-from phantomdb.testing.transactions.history import Key, Table, Transaction
-from phantomdb.testing.transactions.sessions import Session
+from tests.simulator.invariants import Violation
+from tests.simulator.transactions.history import Key, Table, Transaction
+from tests.simulator.transactions.sessions import Session
 from tests.support.cluster.mutants import Mutant
 from tests.support.cluster.scenes import A1, B1, R1, A, Script, script
 from tests.support.storage.replicas import Node

@@ -21,10 +21,10 @@ from pymongo.errors import DuplicateKeyError, ExecutionTimeout, NotPrimaryError,
 
 import phantomdb
 from phantomdb.core.errors import NotLeader
-from phantomdb.core.roles import Role
-from phantomdb.core.values import Kind
 from phantomdb.protocol.frames import message
 from phantomdb.protocol.servers import host_of
+from phantomdb.query.roles import Role
+from phantomdb.query.values import Kind
 from phantomdb.server import keys
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node import loop

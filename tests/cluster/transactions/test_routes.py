@@ -22,8 +22,8 @@ from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import CheckViolation, NotInThatState, UniqueViolation
 from phantomdb.protocol.questions import ask, nodes_at
+from phantomdb.query.errors import CheckViolation, NotInThatState, UniqueViolation
 from tests.support.blocks import outside
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
 from tests.support.cluster.tenants import HERE, TABLES, lead_everywhere, number_of, tenants_at

@@ -12,7 +12,7 @@ import pytest
 import phantomdb
 from phantomdb.cluster import sequences
 from phantomdb.core.errors import NotLeader
-from phantomdb.core.errors.statements import SequenceLimit, UniqueViolation
+from phantomdb.query.errors import SequenceLimit, UniqueViolation
 from tests.support.cluster.servers import Nearby, eventually, spread
 from tests.support.cluster.sharded_nodes import Cluster
 

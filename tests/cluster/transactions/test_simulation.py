@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from phantomdb.testing.transactions.simulation import TransactionSimulation
+from tests.simulator.transactions.simulation import TransactionSimulation
 
 pytestmark = pytest.mark.slow
 

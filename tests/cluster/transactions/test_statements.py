@@ -18,10 +18,10 @@ from phantomdb.cluster.transactions import messages, router
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import CommitUnknown, ForkedProcess, GroupUnavailable, PhantomError, RetryableConflict
-from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support import stopping
-from phantomdb.core.tables import work
+from phantomdb.query.errors import StatementCancelled
+from phantomdb.query.tables import work
 from phantomdb.server.failures import status_of
 from phantomdb.server.routes.catalog import described
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread

@@ -10,8 +10,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.embedded.database import Database
 from tests.support.blocks import outside
 
 COUNT = 1000  # several times what a reader passes before it asks for a gap

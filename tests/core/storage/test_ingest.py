@@ -14,7 +14,6 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core.database import Database
 from phantomdb.core.errors import (
     CommitUnknown,
     DatabaseClosed,
@@ -27,6 +26,7 @@ from phantomdb.core.errors import (
     WritesStopped,
 )
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.embedded.database import Database
 
 SMALL: dict[str, Any] = {
     "memtable_bytes": 256 << 10,

@@ -15,13 +15,13 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage import ingest
 from phantomdb.core.storage.limits import MAX_READ_KEYS
 from phantomdb.core.storage.transactions import KeyTransaction
-from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.catalog.keys import ROWS_PREFIX
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 from tests.support.lock_schedules import WAITING_LEVELS, Client
 from tests.support.storage.serializability import Transaction, check_history
 from tests.support.waiting import PATIENCE_S

@@ -13,11 +13,11 @@ from typing import Any
 import pytest
 
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict, TransactionClosed
-from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.storage.locks import LockTable, Mode, Owner
 from phantomdb.core.storage.locks import table as table_module
 from phantomdb.core.support import stopping
-from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.query.errors import StatementCancelled, StatementTimeout
+from phantomdb.query.support.cancellation import Cancellation
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.variants("workers")

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.catalog import codec, newer
-from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.query.catalog import codec, newer
+from phantomdb.query.errors import FeatureNotSupported
 from tests.support.paths import TESTS
 
 OLD = "CREATE TABLE t (id serial PRIMARY KEY, name text UNIQUE CHECK (name <> '')); CREATE VIEW v AS TABLE t"

@@ -6,9 +6,9 @@ from typing import Any
 
 import phantomdb
 from phantomdb.core._ext.storage.hashing import hash_prefix_of
-from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage import picker
+from phantomdb.embedded.database import Database
 
 OPTIONS: dict[str, Any] = {
     "memtable_bytes": 256 << 10,

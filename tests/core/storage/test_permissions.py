@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.backups.places import Folder
-from phantomdb.core.backups.point_in_time import restore_as_of
-from phantomdb.core.backups.restore import restore
+from phantomdb.backups.places import Folder
+from phantomdb.backups.point_in_time import restore_as_of
+from phantomdb.backups.restore import restore
 from phantomdb.core.storage.building import building
 from phantomdb.core.storage.store_files import as_file_system
 from tests.support.backups import back_up

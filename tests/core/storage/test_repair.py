@@ -12,12 +12,11 @@ from phantomdb.core._ext.storage.sstable.salvage import find_block, unpack_block
 from phantomdb.core._ext.storage.sstable.writer import write_table
 from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.storage.salvage import RepairReport
-from phantomdb.core.storage.repair import repair
-from phantomdb.core.storage.verification import verify
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.manifest import Manifest
-from phantomdb.core.storage.salvage import DamagedTable
+from phantomdb.core.storage.repair import repair
+from phantomdb.core.storage.salvage import DamagedTable, RepairReport
+from phantomdb.core.storage.verification import verify
 from tests.support.storage.disks import (
     PARTITIONS,
     State,

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.backups.point_in_time import restore_as_of
+from phantomdb.backups.point_in_time import restore_as_of
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.options import STORED, Options
 from phantomdb.core.storage.repair import repair

@@ -9,8 +9,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.embedded.database import Database
 
 COUNT = 1500  # more than a scan must read to leave a watermark
 

@@ -15,8 +15,8 @@ import pymongo
 import pytest
 
 import phantomdb
-from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.embedded.database import Database
 from phantomdb.server.node.loop import NodeServer
 from tests.support.documents.programs import mongodb
 

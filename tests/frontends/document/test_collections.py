@@ -16,10 +16,10 @@ from pymongo.errors import BulkWriteError, DuplicateKeyError, InvalidName, Opera
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.live import hub
-from phantomdb.core.tables import work
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.storage.documents import RowDocuments
+from phantomdb.query.live import hub
+from phantomdb.query.tables import work
 from tests.support.blocks import outside
 from tests.support.waiting import PATIENCE_S, until
 

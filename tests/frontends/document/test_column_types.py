@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.types import registry
-from phantomdb.core.values import Interval
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported
 from phantomdb.frontends.document.planning import plans
+from phantomdb.query.types import registry
+from phantomdb.query.values import Interval
 from tests.support.type_samples import SAMPLES, SETUP
 
 EXTENSIONS = "".join(f'CREATE EXTENSION "{name}";' for name in {each.extension for each in registry.all_types()} - {""})

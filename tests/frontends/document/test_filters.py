@@ -12,12 +12,12 @@ from bson import Binary, Decimal128, MaxKey, MinKey, ObjectId, Regex
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.rows.documents.matcher import Matcher
 from phantomdb.core.errors import CorruptionError
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, DocumentError, InvalidRegex
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
+from phantomdb.query._ext.rows.documents.matcher import Matcher
 from tests.support.documents import model as document_model
 from tests.support.documents.values import BSON_LEAVES, NAMES, documents
 

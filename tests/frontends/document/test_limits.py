@@ -9,10 +9,10 @@ import pytest
 from pymongo.errors import ExecutionTimeout
 
 import phantomdb
-from phantomdb.core.errors.statements import StatementTimeout, StatementTooComplex
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.functions.text import expressions
 from phantomdb.frontends.document.collection import Collection
+from phantomdb.query.errors import StatementTimeout, StatementTooComplex
+from phantomdb.query.functions.text import expressions
 
 pytestmark = pytest.mark.slow
 

@@ -32,11 +32,11 @@ from pymongo.errors import (
 from pymongo.write_concern import WriteConcern
 
 import phantomdb
-from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.roles import Role
+from phantomdb.embedded.database import Database
 from phantomdb.frontends.document.wire.connection import DocumentConnection
 from phantomdb.protocol._ext.sending import UNREAD_BYTES
+from phantomdb.query.roles import Role
 from phantomdb.server.admission.client import Client, Origin
 from phantomdb.server.keys import FILE_NAME, KeyRing, add
 from phantomdb.server.node import gate

@@ -15,11 +15,11 @@ from pymongo import WriteConcern
 from pymongo.errors import OperationFailure
 
 import phantomdb
-from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.roles import Role
+from phantomdb.embedded.database import Database
 from phantomdb.frontends.document.wire import cursors, sessions
 from phantomdb.frontends.document.wire.shared import Shared
+from phantomdb.query.roles import Role
 from phantomdb.server.keys import FILE_NAME, KeyRing, add
 from phantomdb.server.node.loop import NodeServer
 from tests.support.server.mongo_sessions import Session

@@ -9,7 +9,7 @@ import pytest
 from pymongo import InsertOne, UpdateOne
 
 import phantomdb
-from phantomdb.core.errors.statements import TriggeredDataChange
+from phantomdb.query.errors import TriggeredDataChange
 
 SCHEMA = """
     CREATE TABLE item (id serial PRIMARY KEY, name text, n integer DEFAULT 0,

@@ -10,9 +10,9 @@ from bson import ObjectId
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.values import ANY
 from phantomdb.frontends.graphql.planning import compiler
 from phantomdb.frontends.graphql.schema.field_types import MANY_DOCUMENTS
+from phantomdb.query.values import ANY
 from tests.support.graphql import data_of, graphql_database
 
 pytestmark = pytest.mark.variants("lowest", "newest")

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.types import registry
+from phantomdb.query.types import registry
 from tests.support.type_samples import SAMPLES, SETUP
 
 pytestmark = pytest.mark.slow

@@ -8,8 +8,8 @@ import pytest
 from graphql import get_introspection_query
 
 import phantomdb
-from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.embedded.database import Database
 from phantomdb.frontends.graphql import cache
 from phantomdb.frontends.graphql.limits import Limits
 

@@ -11,9 +11,9 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.roles import Role
 from phantomdb.frontends.graphql.frontend import GraphqlResult
 from phantomdb.frontends.graphql.limits import Limits
+from phantomdb.query.roles import Role
 from tests.support.server.served import served
 
 pytestmark = pytest.mark.one_worker("fields in Python and limits belong to a process")

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from phantomdb.core.errors.statements import QueryError
+from phantomdb.query.errors import QueryError
 from tests.support.graphql import data_of, graphql_database
 
 pytestmark = pytest.mark.variants("sharded", "compacting", "lowest", "newest")

@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 
 import phantomdb
-from phantomdb.core.notifications import hub
+from phantomdb.query.notifications import hub
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.options import ServerOptions
 from tests.support.postgresql.wire import (

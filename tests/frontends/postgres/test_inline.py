@@ -12,7 +12,7 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core.query.sessions.session import Session
+from phantomdb.query.sessions.session import Session
 from phantomdb.server.admission.admission import Admission
 from tests.support.postgresql.wire import served
 from tests.support.waiting import PATIENCE_S, until

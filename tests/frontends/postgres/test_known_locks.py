@@ -12,8 +12,8 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core.query.fast.statements import Prepared
-from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.query.fast.statements import Prepared
+from phantomdb.query.tables.rows import RowTransaction
 from phantomdb.server.admission.admission import Admission
 from tests.support.postgresql.wire import served
 from tests.support.waiting import PATIENCE_S, until

@@ -11,8 +11,8 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core.query.vector.arrow.results import ArrowRows
 from phantomdb.frontends.postgres.fast_calls import SCOPES_MAX
+from phantomdb.query.executors.vector.arrow.results import ArrowRows
 from phantomdb.server.admission.admission import Admission
 from tests.support.postgresql.wire import FLUSH, SYNC, Wire, bind, close, describe, execute, parse, query, served
 from tests.support.spies import calls_of

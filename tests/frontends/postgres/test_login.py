@@ -18,7 +18,7 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.certificates import tls_context
 from phantomdb.server.node import gate

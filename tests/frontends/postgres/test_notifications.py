@@ -15,9 +15,9 @@ import phantomdb
 import phantomdb.aio
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import DatabaseClosed
-from phantomdb.core.errors import statements as errors
-from phantomdb.core.notifications.messages import PREFIX
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
+from phantomdb.query import errors
+from phantomdb.query.notifications.messages import PREFIX
 from phantomdb.server.listening import listen
 from phantomdb.server.node.loop import NodeServer
 from tests.support.waiting import PATIENCE_S

@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import (
+from phantomdb.query.errors import (
     DependentObjects,
     FeatureNotSupported,
     InsufficientPrivilege,

@@ -14,7 +14,7 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from tests.support.postgresql.wire import served, user_of
 from tests.support.sql.owned import EVERYTHING

@@ -15,8 +15,8 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core.values import decimal
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, RowFormat
+from phantomdb.query.values import decimal
 from tests.support.postgresql.server import PostgresServer
 from tests.support.postgresql.wire import SYNC, Wire, bind, describe, execute, parse, query, served
 

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import NumericValueOutOfRange, SyntaxFailure
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import NumericValueOutOfRange, SyntaxFailure
 from tests.support.sql.database import sql_database
 
 

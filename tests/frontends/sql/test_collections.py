@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from bson import ObjectId
 
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import QueryError
 from tests.support.sql.database import sql_database
 
 pytestmark = pytest.mark.variants("no-shortcuts", "sharded")

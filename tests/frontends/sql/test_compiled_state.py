@@ -10,10 +10,10 @@ import pytest
 
 import phantomdb
 import phantomdb.dbapi
-from phantomdb.core._ext.rows.rows_fields import RowsFields
-from phantomdb.core.access.rows import GuardedRows
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import UndefinedColumn
+from phantomdb.query._ext.rows.rows_fields import RowsFields
+from phantomdb.query.access.rows import GuardedRows
+from phantomdb.query.errors import UndefinedColumn
 
 pytestmark = pytest.mark.variants("sharded")
 

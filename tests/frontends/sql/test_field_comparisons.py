@@ -10,7 +10,7 @@ import pytest
 from bson import ObjectId
 
 import phantomdb
-from phantomdb.core.errors.statements import DatatypeMismatch, InsufficientPrivilege, UndefinedColumn, UndefinedFunction
+from phantomdb.query.errors import DatatypeMismatch, InsufficientPrivilege, UndefinedColumn, UndefinedFunction
 from tests.support.query.fragments import Twins, twins_of
 
 KEY = ObjectId("65a000000000000000000001")

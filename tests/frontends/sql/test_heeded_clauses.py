@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import QueryError
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import DatetimeOutOfRange
+from phantomdb.query.errors import DatetimeOutOfRange
 from tests.support.paths import ROOT
 
 

@@ -7,8 +7,8 @@ from decimal import Decimal
 
 import pytest
 
-from phantomdb.core.errors.statements import FeatureNotSupported, NumericTooWide, NumericValueOutOfRange, QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import FeatureNotSupported, NumericTooWide, NumericValueOutOfRange, QueryError
 from tests.support.sql.database import sql_database
 
 NAN, INFINITY = Decimal("NaN"), Decimal("Infinity")

@@ -15,7 +15,7 @@ import pytest
 
 import phantomdb
 from phantomdb import dbapi
-from phantomdb.core.errors.statements import DatetimeOutOfRange
+from phantomdb.query.errors import DatetimeOutOfRange
 
 MOMENT = datetime.datetime(2024, 1, 2, 3, 4, 5, 123456)
 
@@ -42,11 +42,11 @@ VALUES = [
     ("t", np.datetime64("2024-01-02T03:04:05.123456789"), MOMENT),
     ("t", np.datetime64("2024-01-02"), datetime.datetime(2024, 1, 2)),
     ("t", np.datetime64("NaT", "s"), None),
-    ("d", np.timedelta64(1500, "ms"), phantomdb.core.values.Interval(microseconds=1_500_000)),
+    ("d", np.timedelta64(1500, "ms"), phantomdb.query.values.Interval(microseconds=1_500_000)),
     ("t", pd.Timestamp(MOMENT), MOMENT),
     ("t", pd.NaT, None),
     ("i", pd.NA, None),
-    ("d", pd.Timedelta("1 day"), phantomdb.core.values.Interval(microseconds=0, days=1)),
+    ("d", pd.Timedelta("1 day"), phantomdb.query.values.Interval(microseconds=0, days=1)),
     ("i", pa.scalar(7), 7),
     ("x", pa.scalar("a"), "a"),
 ]

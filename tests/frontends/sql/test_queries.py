@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.query.planning.optimizer import pruning, pushdown
-from phantomdb.core.query.rows import executor
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import QueryError
+from phantomdb.query.executors.rows import executor
+from phantomdb.query.planning.optimizer import pruning, pushdown
 from tests.support.sql.database import sql_database
 from tests.support.sql.queries import QUERIES
 

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.database import Database
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidRecursion
-from phantomdb.core.plans import recursion
+from phantomdb.embedded.database import Database
+from phantomdb.query.errors import FeatureNotSupported, InvalidRecursion
+from phantomdb.query.plans import recursion
 
 COUNT = "WITH RECURSIVE t (n) AS (SELECT 1 UNION ALL (%s)) SELECT count(*) FROM t"
 

@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors import statements as e
-from phantomdb.core.frontends import frontend
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query import errors as e
+from phantomdb.query.plugins import frontend
 from tests.support.blocks import outside
 
 

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core.errors import statements as e
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query import errors as e
+from phantomdb.query.errors import QueryError
 from tests.support.sql.database import sql_database
 
 SETUP = """

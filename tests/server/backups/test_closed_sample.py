@@ -9,9 +9,9 @@ import httpx
 import pytest
 
 import phantomdb
-from phantomdb.core.backups.archive import Archive
-from phantomdb.core.backups.places import Folder
-from phantomdb.core.backups.restore import restore
+from phantomdb.backups.archive import Archive
+from phantomdb.backups.places import Folder
+from phantomdb.backups.restore import restore
 from phantomdb.server import application
 from tests.support.paths import TESTS
 from tests.support.postgresql.wire import served, user_of

@@ -10,13 +10,13 @@ import pytest
 from typer.testing import CliRunner
 
 import phantomdb
+from phantomdb.backups.archive import assign
+from phantomdb.backups.places import Folder
+from phantomdb.backups.point_in_time import restore_as_of
+from phantomdb.backups.restore import restore
+from phantomdb.backups.writer import Writer
 from phantomdb.cli.app import app
-from phantomdb.core.backups.archive import assign
-from phantomdb.core.backups.places import Folder
-from phantomdb.core.backups.point_in_time import restore_as_of
-from phantomdb.core.backups.restore import restore
-from phantomdb.core.backups.writer import Writer
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import ServerOptions, application, keys
 from phantomdb.server.admission.admission import Admission
 from tests.support.backups import back_up

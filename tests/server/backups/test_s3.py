@@ -17,10 +17,10 @@ import httpx
 import pytest
 
 import phantomdb
-from phantomdb.core.backups.contents import Contents
-from phantomdb.core.backups.places import place_at
-from phantomdb.core.backups.restore import restore
-from phantomdb.core.backups.writer import Writer
+from phantomdb.backups.contents import Contents
+from phantomdb.backups.places import place_at
+from phantomdb.backups.restore import restore
+from phantomdb.backups.writer import Writer
 from phantomdb.core.errors import StorageError
 from tests.support.installing import program
 from tests.support.server.served import serving

@@ -15,13 +15,13 @@ import pytest
 from typer.testing import CliRunner, Result
 
 import phantomdb
+from phantomdb.backups.contents import Contents
+from phantomdb.backups.places import Folder
 from phantomdb.cli.app import app
-from phantomdb.core.backups import commits
-from phantomdb.core.backups.contents import Contents
-from phantomdb.core.backups.places import Folder
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.roles import role_named
+from phantomdb.core.storage import commits
 from phantomdb.core.storage.timestamps import timestamp_of
+from phantomdb.query.roles import role_named
 from phantomdb.server import keys
 from phantomdb.server.backups import schedule
 from tests.support.server.console import Browser

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from phantomdb.core.errors.statements import StatementCancelled
+from phantomdb.query.errors import StatementCancelled
 from phantomdb.server import keys
 from tests.support.server.console import Browser
 from tests.support.server.served import Client, served

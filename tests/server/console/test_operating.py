@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import StatementCancelled
+from phantomdb.query.errors import StatementCancelled
 from phantomdb.server.backups import schedule
 from tests.support.server.console import click
 from tests.support.server.served import served

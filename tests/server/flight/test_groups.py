@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from phantomdb.core.query.fragments import answering, asking, group
 from phantomdb.core.storage.sharding.messages import Read
-from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.protocol import flight_sql
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.fragments import answering, asking, group
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 from tests.support.query.fragments import Twins
 from tests.support.server.protocols import Flight, Server, code_of
 

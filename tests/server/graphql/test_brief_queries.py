@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.query.fast.prepared import PREPARED_QUERIES
 from phantomdb.frontends.graphql import brief
+from phantomdb.query.fast.prepared import PREPARED_QUERIES
 from phantomdb.server.requests.execution import Execution
 from tests.support.server.served import Client, served
 from tests.support.server.tokens import NOTES, bearer, key_file, notes, token

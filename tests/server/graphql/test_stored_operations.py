@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.roles import Role
+from phantomdb.query.roles import Role
 from phantomdb.server import keys, watched_files
 from phantomdb.server.graphql.stored import watched_operations
 from tests.support.server.served import Client, served

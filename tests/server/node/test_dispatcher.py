@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import RaisedException
 from phantomdb.protocol import frames
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.values import packed
+from phantomdb.query.errors import RaisedException
 from phantomdb.server.node import brief_waits
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.loop import NodeServer

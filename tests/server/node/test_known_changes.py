@@ -14,12 +14,12 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import CommitUnknown, WritesStopped
-from phantomdb.core.errors.statements import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage.locks import LockTable
 from phantomdb.protocol import frames
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.values import packed
+from phantomdb.query.errors import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.admission.client import Client
 from phantomdb.server.node.calls import Calls
@@ -200,7 +200,7 @@ def test_a_known_change_that_is_sent_again_gets_its_first_answer_though_it_write
 
 
 def test_a_reader_may_not_run_a_known_change(server: NodeServer, db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Client, "identify", lambda *_: Caller("guest", phantomdb.core.roles.Role.READER))
+    monkeypatch.setattr(Client, "identify", lambda *_: Caller("guest", phantomdb.query.roles.Role.READER))
     with phantomdb.connect(db.path) as reader:
         for _ in range(3):
             with pytest.raises(InsufficientPrivilege):

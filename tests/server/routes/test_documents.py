@@ -9,7 +9,7 @@ from typing import Any
 import httpx
 import pytest
 
-from phantomdb.core.functions.text import expressions
+from phantomdb.query.functions.text import expressions
 from tests.support.server.served import ITEMS, Client, served
 from tests.support.waiting import until
 

@@ -14,7 +14,7 @@ from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.verification import operations_of
-from phantomdb.testing.memory_log import MARK, Entry
+from tests.simulator.memory_log import MARK, Entry
 
 OPTIONS: dict[str, Any] = {
     "memtable_bytes": 1 << 20,
@@ -40,7 +40,7 @@ def decode(data: bytes) -> list[tuple[int, bytes, bytes]]:
 
 
 class DiskLog:
-    """Has what phantomdb.testing.machine.Machine asks of a MemoryLog. Nothing is ever dropped, so that a replica can
+    """Has what tests.simulator.machine.Machine asks of a MemoryLog. Nothing is ever dropped, so that a replica can
     begin with the first entry."""
 
     def __init__(self, members: Members | None = None, _clock: Callable[[], int] = int) -> None:

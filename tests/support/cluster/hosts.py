@@ -16,8 +16,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from phantomdb.core.roles import Role
 from phantomdb.protocol.questions import ask, nodes_at
+from phantomdb.query.roles import Role
 from phantomdb.server.keys import add
 from tests.support.cluster.servers import eventually
 from tests.support.needs import missing, need

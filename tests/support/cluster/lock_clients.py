@@ -6,9 +6,9 @@ from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
-from phantomdb.core.activity.backends import Backends
 from phantomdb.core.storage.locks import LockTable
 from phantomdb.protocol.questions import ask, nodes_at
+from phantomdb.query.activity.backends import Backends
 from tests.support.cluster.servers import eventually, status
 from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import Client

@@ -21,10 +21,10 @@ from phantomdb.cluster.transactions.sweeping import SWEEP_S
 from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.transactions import Isolation
-from phantomdb.testing.transactions.history import Key, Transaction
-from phantomdb.testing.transactions.sessions import Session
-from phantomdb.testing.transactions.simulation import Scene, failing_on_errors
-from phantomdb.testing.world import World
+from tests.simulator.transactions.history import Key, Transaction
+from tests.simulator.transactions.sessions import Session
+from tests.simulator.transactions.simulation import Scene, failing_on_errors
+from tests.simulator.world import World
 
 A, B = 0, 16
 A1, A2, B1, B2, R1, R2 = (Key(group, number) for group in (A, B, ROOT) for number in (1, 2))

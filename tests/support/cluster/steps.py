@@ -9,7 +9,7 @@ from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import AnyMessage, VoteReply, decode, encode
 from phantomdb.cluster.raft import Raft, RoleChange, Turn
 from phantomdb.cluster.raft_state import Settings
-from phantomdb.testing.memory_log import MARK, MemoryLog
+from tests.simulator.memory_log import MARK, MemoryLog
 
 
 class Group:

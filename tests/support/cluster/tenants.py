@@ -10,9 +10,9 @@ from pathlib import Path
 
 import httpx
 
-from phantomdb.core.query.planning.routes import hash_slot_function
-from phantomdb.core.values import Kind
 from phantomdb.protocol.questions import ask, nodes_at
+from phantomdb.query.planning.routes import hash_slot_function
+from phantomdb.query.values import Kind
 from phantomdb.server import application
 from phantomdb.server.connections import HttpServer, http_config
 from phantomdb.server.listening import listen

@@ -1,1 +1,1 @@
-"""Plain Python definitions of the functions in core/_ext/kernels/, against which their tests compare them."""
+"""Plain Python definitions of the functions in query/_ext/kernels/, against which their tests compare them."""

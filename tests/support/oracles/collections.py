@@ -7,9 +7,9 @@ from collections.abc import Callable, Sequence
 from itertools import groupby
 from typing import Any, AnyStr, Generic, NamedTuple, TypeVar
 
-from phantomdb.core.support.pattern import pattern
-from phantomdb.core.values import Type
-from phantomdb.core.values.ordering import Key, sort_key
+from phantomdb.query.support.pattern import pattern
+from phantomdb.query.values import Type
+from phantomdb.query.values.ordering import Key, sort_key
 
 T = TypeVar("T")
 

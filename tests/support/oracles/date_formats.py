@@ -9,19 +9,19 @@ from functools import lru_cache
 
 from msgspec import Struct
 
-from phantomdb.core import context
-from phantomdb.core._ext.values.timestamps import is_infinite
-from phantomdb.core.errors.statements import (
+from phantomdb.query import context
+from phantomdb.query._ext.values.timestamps import is_infinite
+from phantomdb.query.errors import (
     InvalidDatetime,
 )
-from phantomdb.core.functions.datetimes.arithmetic import (
+from phantomdb.query.functions.datetimes.arithmetic import (
     DAYS_PER_MONTH,
     MICROSECONDS_PER_SECOND,
 )
-from phantomdb.core.functions.datetimes.fields import JULIAN_DAY_OF_ORDINAL_0
-from phantomdb.core.functions.datetimes.formatting import parts_of
-from phantomdb.core.functions.format_patterns import Part, ordinal_suffix
-from phantomdb.core.values import Interval
+from phantomdb.query.functions.datetimes.fields import JULIAN_DAY_OF_ORDINAL_0
+from phantomdb.query.functions.datetimes.formatting import parts_of
+from phantomdb.query.functions.format_patterns import Part, ordinal_suffix
+from phantomdb.query.values import Interval
 from tests.support.oracles.dates import to_local, years_of
 
 MONTHS = tuple(calendar.month_name)[1:]

@@ -10,27 +10,27 @@ from decimal import Decimal
 from operator import mul, truediv
 from typing import Any, TypeVar
 
-from phantomdb.core import context
-from phantomdb.core._ext.kernels.dates import UNITS
-from phantomdb.core._ext.values.timestamps import is_infinite, microseconds_between, moved
-from phantomdb.core.errors.statements import (
+from phantomdb.query import context
+from phantomdb.query._ext.kernels.dates import UNITS
+from phantomdb.query._ext.values.timestamps import is_infinite, microseconds_between, moved
+from phantomdb.query.errors import (
     DatetimeOutOfRange,
     DivisionByZero,
     FeatureNotSupported,
     InvalidParameterValue,
     QueryError,
 )
-from phantomdb.core.functions.datetimes import zones
-from phantomdb.core.functions.datetimes.arithmetic import (
+from phantomdb.query.functions.datetimes import zones
+from phantomdb.query.functions.datetimes.arithmetic import (
     DAYS_PER_MONTH,
     EPOCH,
     EPOCH_UTC,
     MICROSECONDS_PER_HOUR,
     MICROSECONDS_PER_SECOND,
 )
-from phantomdb.core.functions.datetimes.fields import _MINUTE, JULIAN_DAY_OF_ORDINAL_0, _remainder, _toward_zero
-from phantomdb.core.values import DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, Interval, Type
-from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, clock_of, read_timestamptz
+from phantomdb.query.functions.datetimes.fields import _MINUTE, JULIAN_DAY_OF_ORDINAL_0, _remainder, _toward_zero
+from phantomdb.query.values import DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, Interval, Type
+from phantomdb.query.values.datetimes import MICROSECONDS_PER_DAY, clock_of, read_timestamptz
 
 SECONDS_PER_DAY = 86_400
 

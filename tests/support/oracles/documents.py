@@ -9,13 +9,13 @@ from contextvars import ContextVar
 from decimal import Decimal
 from typing import Literal, TypeVar
 
-from phantomdb.core._ext.kernels.numerics import scale_of
-from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NullValueNotAllowed
-from phantomdb.core.support.pattern import pattern
-from phantomdb.core.values import JSON_NULL, JsonNull
-from phantomdb.core.values.casts import Caster
-from phantomdb.core.values.json import write_json
-from phantomdb.core.values.order_bytes import json_bytes
+from phantomdb.query._ext.kernels.numerics import scale_of
+from phantomdb.query.errors import InvalidParameterValue, InvalidTextRepresentation, NullValueNotAllowed
+from phantomdb.query.support.pattern import pattern
+from phantomdb.query.values import JSON_NULL, JsonNull
+from phantomdb.query.values.casts import Caster
+from phantomdb.query.values.json import write_json
+from phantomdb.query.values.order_bytes import json_bytes
 
 T = TypeVar("T")
 _NUMBERS = (int, float, Decimal)

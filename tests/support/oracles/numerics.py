@@ -6,17 +6,17 @@ import re
 from decimal import ROUND_DOWN, Decimal
 from functools import lru_cache
 
-from phantomdb.core._ext.kernels.numerics import DIGITS_AFTER_POINT_MAX, DIGITS_BEFORE_POINT_MAX
-from phantomdb.core.errors.statements import (
+from phantomdb.query._ext.kernels.numerics import DIGITS_AFTER_POINT_MAX, DIGITS_BEFORE_POINT_MAX
+from phantomdb.query.errors import (
     DivisionByZero,
     FeatureNotSupported,
     InvalidTextRepresentation,
     NumericValueOutOfRange,
 )
-from phantomdb.core.functions.numbers.arithmetic import numeric_root
-from phantomdb.core.support.pattern import pattern
-from phantomdb.core.values import Kind, Type
-from phantomdb.core.values.numbers import (
+from phantomdb.query.functions.numbers.arithmetic import numeric_root
+from phantomdb.query.support.pattern import pattern
+from phantomdb.query.values import Kind, Type
+from phantomdb.query.values.numbers import (
     _NUMBER_TEXT,
     _SPECIAL_TEXT,
     EXACT,

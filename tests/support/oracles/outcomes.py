@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from phantomdb.core.errors.statements import QueryError
+from phantomdb.query.errors import QueryError
 
 
 def outcome(function: Callable[..., object], *arguments: object) -> str:

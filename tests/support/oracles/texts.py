@@ -7,9 +7,9 @@ from collections.abc import Callable, Sequence
 from itertools import takewhile
 from typing import AnyStr
 
-from phantomdb.core.errors.statements import InvalidParameterValue, NullValueNotAllowed, SubstringError
-from phantomdb.core.functions.text.quoting import _parse_template, quote_ident, quote_literal
-from phantomdb.core.values.lengths import LENGTH_MAX, limited
+from phantomdb.query.errors import InvalidParameterValue, NullValueNotAllowed, SubstringError
+from phantomdb.query.functions.text.quoting import _parse_template, quote_ident, quote_literal
+from phantomdb.query.values.lengths import LENGTH_MAX, limited
 
 
 def both(first: str, second: str) -> str:

@@ -7,14 +7,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate, chain, groupby, islice, pairwise, repeat
 from typing import Any, TypeVar
 
-from phantomdb.core import context
-from phantomdb.core._ext.rows.spilling.sorter import Sorter
-from phantomdb.core._ext.rows.spilling.spool import spooled
-from phantomdb.core.functions.frames import Shift, require_offset
-from phantomdb.core.functions.windows import Frames, _peers
-from phantomdb.core.plans.plan import BoundKind, FrameUnit
-from phantomdb.core.query.rows.sorted_aggregates import StateMaker
-from phantomdb.core.query.rows.window_calls import WindowFunction
+from phantomdb.query import context
+from phantomdb.query._ext.rows.spilling.sorter import Sorter
+from phantomdb.query._ext.rows.spilling.spool import spooled
+from phantomdb.query.executors.rows.sorted_aggregates import StateMaker
+from phantomdb.query.executors.rows.window_calls import WindowFunction
+from phantomdb.query.functions.frames import Shift, require_offset
+from phantomdb.query.functions.windows import Frames, _peers
+from phantomdb.query.plans.plan import BoundKind, FrameUnit
 
 CHECKED_ROWS = 100_000  # of frames, between two checks for cancellation
 Positions = TypeVar("Positions", bound=Sequence[int])  # of the rows in a frame

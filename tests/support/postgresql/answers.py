@@ -12,9 +12,9 @@ import psycopg
 from psycopg.adapt import Loader
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.values import TEXT, Kind, Type
-from phantomdb.core.values.casts import cast
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.values import TEXT, Kind, Type
+from phantomdb.query.values.casts import cast
 
 Row = tuple[str | None, ...]
 # Types of PostgreSQL that are another one here.

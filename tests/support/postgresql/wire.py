@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 import psycopg
 
-from phantomdb.core.database import Database
+from phantomdb.embedded.database import Database
 from phantomdb.server.listening import listen
 from phantomdb.server.node.loop import NodeServer
 from tests.support.waiting import PATIENCE_S

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from phantomdb.core.functions import registry
-from phantomdb.core.functions.registry import Derived, FunctionKind, Like, Overload, Volatility
+from phantomdb.query.functions import registry
+from phantomdb.query.functions.registry import Derived, FunctionKind, Like, Overload, Volatility
 
 DEFINITIONS = """
     CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE EXTENSION ltree; CREATE EXTENSION pg_trgm;

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.rows.runs.statements import DirectRun
-from phantomdb.core.query.fast.statements import Prepared
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query._ext.rows.runs.statements import DirectRun
+from phantomdb.query.fast.statements import Prepared
 
 TABLES = """
 CREATE TABLE item (id integer PRIMARY KEY, grp integer, code smallint UNIQUE, name varchar(5), price double precision,

@@ -12,8 +12,8 @@ from typing import Any
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding.messages import Read
-from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 
 SHOP = """
     CREATE TABLE org (id int PRIMARY KEY, name varchar(20), email text UNIQUE) PARTITION BY HASH (id);

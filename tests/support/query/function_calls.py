@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.functions import registry
-from phantomdb.core.values import INT, NULL, Type, casts
+from phantomdb.query.errors import QueryError
+from phantomdb.query.functions import registry
+from phantomdb.query.values import INT, NULL, Type, casts
 
 
 def call(name: str, *arguments: Any) -> Any:

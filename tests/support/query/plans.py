@@ -13,13 +13,13 @@ from typing import Any
 import pyarrow as pa
 import pytest
 
-from phantomdb.core._ext.kernels.numerics import scale_of
-from phantomdb.core.functions import registry
-from phantomdb.core.plans import plan as p
-from phantomdb.core.query.vector import values as vector_values
-from phantomdb.core.query.vector.connections import Stream
-from phantomdb.core.query.vector.executor import VectorExecutor
-from phantomdb.core.values import BOOL, DOUBLE, INT, TEXT, Type
+from phantomdb.query._ext.kernels.numerics import scale_of
+from phantomdb.query.executors.vector import values as vector_values
+from phantomdb.query.executors.vector.connections import Stream
+from phantomdb.query.executors.vector.executor import VectorExecutor
+from phantomdb.query.functions import registry
+from phantomdb.query.plans import plan as p
+from phantomdb.query.values import BOOL, DOUBLE, INT, TEXT, Type
 
 _numbers = itertools.count(1)
 LITERALS = {bool: BOOL, int: INT, float: DOUBLE, str: TEXT}

@@ -29,9 +29,9 @@ from pymongo import results
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.values import JSON_NULL, Interval, JsonNull
 from phantomdb.protocol import frames
 from phantomdb.protocol.values import packed, unpacked
+from phantomdb.query.values import JSON_NULL, Interval, JsonNull
 from phantomdb.server.node.loop import NodeServer
 from tests.support.paths import TESTS
 

@@ -25,9 +25,9 @@ from websockets.typing import Subprotocol
 import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.sessions.session import Session
-from phantomdb.core.roles import Role
 from phantomdb.protocol import flight_sql, frames
+from phantomdb.query.roles import Role
+from phantomdb.query.sessions.session import Session
 from phantomdb.server import ServerOptions, application, keys
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.connections import HttpServer, http_config

@@ -6,16 +6,16 @@ import itertools
 from collections.abc import Sequence
 from typing import Any
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans.builder import Builder
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.statements import DefinitionBinder
 from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Clear, Definition, Fill, Restart
 from phantomdb.frontends.sql.syntax.parse import split
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Sequence as SequenceObject
+from phantomdb.query.catalog.objects import Table, View
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans.builder import Builder
 
 
 class Sql:

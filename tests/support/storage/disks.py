@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.embedded.database import Database
 
 SMALL: dict[str, Any] = {
     "memtable_bytes": 256 << 10,

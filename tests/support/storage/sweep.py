@@ -19,15 +19,14 @@ state of the history must be there, all of it and nothing else:
 from __future__ import annotations
 
 import contextlib
-import importlib.util
 import random
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
 import phantomdb
-from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.embedded.database import Database
 
 ROOT = "/db"
 COUNTER = b"#"

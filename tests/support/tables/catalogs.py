@@ -5,16 +5,16 @@ from __future__ import annotations
 import itertools
 from typing import Any
 
-from phantomdb.core.catalog import definition as define
-from phantomdb.core.catalog.catalog import PUBLIC_ID, Catalog
-from phantomdb.core.catalog.constraints import KeyDefinition
-from phantomdb.core.catalog.definition import ColumnDefinition, TableDefinition, ViewDefinition
-from phantomdb.core.catalog.objects import (
+from phantomdb.query.catalog import definition as define
+from phantomdb.query.catalog.catalog import PUBLIC_ID, Catalog
+from phantomdb.query.catalog.constraints import KeyDefinition
+from phantomdb.query.catalog.definition import ColumnDefinition, TableDefinition, ViewDefinition
+from phantomdb.query.catalog.objects import (
     StoredExpression,
     Table,
 )
-from phantomdb.core.plans import plan
-from phantomdb.core.values import (
+from phantomdb.query.plans import plan
+from phantomdb.query.values import (
     BOOL,
     INT,
     Type,

@@ -11,10 +11,10 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.sharding.batches import decode
 from phantomdb.core._ext.sharding.leading import LeadingEngine
-from phantomdb.core.catalog.keys import id_range
-from phantomdb.core.catalog.objects import Table
 from phantomdb.core.storage.sharding.router import ROOT
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.catalog.keys import id_range
+from phantomdb.query.catalog.objects import Table
+from tests.simulator.local_groups import LocalGroups
 
 
 def table_of(db: phantomdb.Database, name: str) -> Table:

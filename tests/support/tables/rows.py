@@ -7,16 +7,16 @@ from contextlib import contextmanager
 from typing import Any, NamedTuple
 
 import phantomdb
-from phantomdb.core.catalog import constraints, definition
-from phantomdb.core.catalog.catalog import PUBLIC_ID, Catalog
-from phantomdb.core.catalog.objects import IndexColumn, StoredExpression, Table
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.plans.plan import Call, Column, Expression, Literal
-from phantomdb.core.tables import work
-from phantomdb.core.tables.rows import RowTransaction, TableStore
-from phantomdb.core.tables.statement import RowStatement
-from phantomdb.core.tables.writer import TableWriter
-from phantomdb.core.values import BOOL, INT, Type
+from phantomdb.query.catalog import constraints, definition
+from phantomdb.query.catalog.catalog import PUBLIC_ID, Catalog
+from phantomdb.query.catalog.objects import IndexColumn, StoredExpression, Table
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.plans.plan import Call, Column, Expression, Literal
+from phantomdb.query.tables import work
+from phantomdb.query.tables.rows import RowTransaction, TableStore
+from phantomdb.query.tables.statement import RowStatement
+from phantomdb.query.tables.writer import TableWriter
+from phantomdb.query.values import BOOL, INT, Type
 
 
 class Work(NamedTuple):

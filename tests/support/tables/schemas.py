@@ -16,8 +16,8 @@ from uuid import UUID
 
 from hypothesis import strategies as st
 
-from phantomdb.core.values import JSON_NULL, Interval
-from phantomdb.core.values.json import write_json
+from phantomdb.query.values import JSON_NULL, Interval
+from phantomdb.query.values.json import write_json
 
 
 class Sql(NamedTuple):

@@ -11,7 +11,7 @@ from uuid import UUID
 
 from hypothesis import strategies as st
 
-from phantomdb.core.values import Interval, Kind
+from phantomdb.query.values import Interval, Kind
 
 UTC = datetime.UTC
 INTS = st.integers(-(2**63), 2**63 - 1) | st.integers(-300, 300)

@@ -18,7 +18,7 @@ class KeyTransactionFields:
     is_holding: bool  # also locks what it has read
     is_programs: bool  # of db.transaction(): its thread may hold another, so FOR SHARE must not wait
     is_passing: bool  # it is pessimistic, but has gone on past the lock of a neighbour (locks/holder.py)
-    _changes_catalog: bool  # core/catalog/storage.py has saved one in it
+    _changes_catalog: bool  # query/catalog/storage.py has saved one in it
     _draft_key: bytes  # where that keeps its version until the commit; empty: in the version row
     def __init__(
         self, store: LocalStore, isolation: Isolation, holder: LockHolder, age: int | None, as_of: int

@@ -1,4 +1,4 @@
-"""Transactions: optimistic, validated at commit; core/transactions.py has the public interface."""
+"""Transactions: optimistic, validated at commit; phantomdb/embedded/transactions.py has the public interface."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Self, TypeAlias

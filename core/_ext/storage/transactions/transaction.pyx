@@ -105,7 +105,7 @@ cdef bint hold_value(TransactionCore core, uint8_t prefix, object key, object va
 @cython.final
 @cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
 cdef class TransactionCore:
-    """The engine's half of a transaction; core/transactions.py has the public interface."""
+    """The engine's half of a transaction; phantomdb/embedded/transactions.py has the public interface."""
 
     def __cinit__(self, Engine engine not None, bint serializable, uint64_t as_of, size_t limit_bytes):
         self.engine = engine

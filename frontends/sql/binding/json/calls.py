@@ -10,13 +10,13 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from phantomdb.core import context, values
-from phantomdb.core.errors.statements import ArraySubscriptError, QueryError
-from phantomdb.core.functions.json.twins import READERS as JSON_READERS
-from phantomdb.core.functions.json.twins import WRITERS as JSON_WRITERS
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder, is_untyped
-from phantomdb.core.values import JSON, JSON_AS_JSONB, JSON_TEXT, TEXT, Kind
+from phantomdb.query import context, values
+from phantomdb.query.errors import ArraySubscriptError, QueryError
+from phantomdb.query.functions.json.twins import READERS as JSON_READERS
+from phantomdb.query.functions.json.twins import WRITERS as JSON_WRITERS
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder, is_untyped
+from phantomdb.query.values import JSON, JSON_AS_JSONB, JSON_TEXT, TEXT, Kind
 
 _PARTS = ("->", "#>")
 
@@ -58,7 +58,7 @@ def of_fields(
     if function not in JSON_WRITERS:
         pairs = [part for name, field in zip(names, fields, strict=True) for part in (plan.Literal(TEXT, name), field)]
         return builder.call("jsonb_build_object", pairs)
-    from phantomdb.core.values.json import write_json
+    from phantomdb.query.values.json import write_json
 
     template = ",".join([f"{write_json(name).replace('%', '%%')}:%s" for name in names])
     return builder.call("json of fields", [plan.Literal(TEXT, f"{{{template}}}"), *fields])
@@ -101,7 +101,7 @@ def joined(builder: Builder, operands: Sequence[plan.Expression]) -> list[plan.E
 def _may_be_json(operand: plan.Expression) -> bool:
     try:
         if isinstance(operand, plan.Literal):
-            from phantomdb.core.values.casts import caster
+            from phantomdb.query.values.casts import caster
 
             caster(TEXT, JSON)(operand.value)
     except QueryError:

@@ -13,22 +13,22 @@ from functools import partial
 from itertools import repeat
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedFunction
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import EFFECTS, facts
-from phantomdb.core.values import BOOL, JSON, JSON_TEXT, TEXT, Composite, Type, array
 from phantomdb.frontends.sql.binding.datatypes import domain_of, name_of_type, type_of
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
 from phantomdb.frontends.sql.binding.subscripts import rectangular
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.errors import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedFunction
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.facts import EFFECTS, facts
+from phantomdb.query.values import BOOL, JSON, JSON_TEXT, TEXT, Composite, Type, array
 
 if TYPE_CHECKING:
-    from phantomdb.core.plans.builder import Builder
     from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.query.plans.builder import Builder
 
 POPULATING_SEVERAL = {"jsonb_populate_recordset", "json_populate_recordset"}
 POPULATING = POPULATING_SEVERAL | {"jsonb_populate_record", "json_populate_record"}
@@ -57,7 +57,7 @@ def bind(
 
 def _as_defined(names: Names, rows: plan.Project, definitions: list[pg.Node]) -> plan.Project:
     """Has each column tested against the domain in its definition, and against those of its fields."""
-    from phantomdb.core.catalog.types.domain_values import within_domains  # a first statement does not load it
+    from phantomdb.query.catalog.types.domain_values import within_domains  # a first statement does not load it
 
     domains = [domain_of(definition["ColumnDef"]["typeName"], names) for definition in definitions]
     items = [
@@ -106,7 +106,7 @@ def populated(
 
 def _within_domains(catalog: Catalog, fields: list[plan.Expression], row: Composite) -> list[plan.Expression]:
     """Has each field tested against its domain."""
-    from phantomdb.core.catalog.types.domain_values import within_domains  # a first statement does not load it
+    from phantomdb.query.catalog.types.domain_values import within_domains  # a first statement does not load it
 
     current = catalog.get(row.id)
     if not isinstance(current, Composite):

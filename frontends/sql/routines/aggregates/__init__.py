@@ -2,5 +2,5 @@
 
 definitions.py    CREATE AGGREGATE
 support.py        calls of an aggregate's functions, which may be built in
-folding.py        runs an aggregate over rows, for core/functions/routines.py
+folding.py        runs an aggregate over rows, for query/functions/routines.py
 """

@@ -12,21 +12,6 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog.names import checked as checked_name
-from phantomdb.core.catalog.objects import Aggregate, Function, Transition
-from phantomdb.core.errors.statements import (
-    DatatypeMismatch,
-    FeatureNotSupported,
-    InvalidFunctionDefinition,
-    SyntaxFailure,
-)
-from phantomdb.core.types import UserRange
-from phantomdb.core.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
-from phantomdb.core.types.polymorphic import can_deduce, is_polymorphic, polymorphic
-from phantomdb.core.values import RECORD, TEXT, VOID, Enumeration, Kind, Type, array, enumerated
-from phantomdb.core.values.casts import caster
-from phantomdb.core.values.coercion import same_shape, without_parameters
-from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, name_in, only, option_flag, option_text
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
@@ -38,6 +23,21 @@ from phantomdb.frontends.sql.routines.definitions import (
     with_parameters,
 )
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.names import checked as checked_name
+from phantomdb.query.catalog.objects import Aggregate, Function, Transition
+from phantomdb.query.errors import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidFunctionDefinition,
+    SyntaxFailure,
+)
+from phantomdb.query.types import UserRange
+from phantomdb.query.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
+from phantomdb.query.types.polymorphic import can_deduce, is_polymorphic, polymorphic
+from phantomdb.query.values import RECORD, TEXT, VOID, Enumeration, Kind, Type, array, enumerated
+from phantomdb.query.values.casts import caster
+from phantomdb.query.values.coercion import same_shape, without_parameters
+from phantomdb.query.values.numbers import capped_int
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

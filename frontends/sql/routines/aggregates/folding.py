@@ -9,19 +9,19 @@ from __future__ import annotations
 from collections.abc import Hashable, Sequence
 from typing import Any, NamedTuple
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
-from phantomdb.core.catalog.objects import Function, Support, Transition
-from phantomdb.core.catalog.signatures import current_type
-from phantomdb.core.errors.statements import NullValueNotAllowed
-from phantomdb.core.plans.evaluate import Evaluator, compile_expression
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import TEXT, Type, Value
-from phantomdb.core.values.casts import caster
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.routines.aggregates.support import call_of
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query._ext.rows.row_expressions import EvaluationContext
+from phantomdb.query.catalog.objects import Function, Support, Transition
+from phantomdb.query.catalog.signatures import current_type
+from phantomdb.query.errors import NullValueNotAllowed
+from phantomdb.query.plans.evaluate import Evaluator, compile_expression
+from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.values import TEXT, Type, Value
+from phantomdb.query.values.casts import caster
 
 CACHED_FOLDS = 256
 Row = tuple[Value, ...]
@@ -102,7 +102,7 @@ class _Folds(Bounded[Hashable, _Fold]):
 
 
 def fold(sql: BaseSqlSession, function: Function, arguments: Sequence[Any]) -> tuple[_State | None, object]:
-    """Does one action of the class _Fold of core/functions/routines.py. Returns the new state, and what the action
+    """Does one action of the class _Fold of query/functions/routines.py. Returns the new state, and what the action
     gives. Raises the errors of the aggregate's functions."""
     state, rows, action, is_moving = arguments
     own = _fold_of(sql, function, is_moving)

@@ -10,12 +10,22 @@ from collections.abc import Sequence
 from functools import cache
 from typing import NamedTuple
 
-from phantomdb.core.catalog.objects import Function, FunctionParameter, Support
-from phantomdb.core.errors.statements import DatatypeMismatch, UndefinedFunction
-from phantomdb.core.functions.registry import FunctionKind
-from phantomdb.core.plans import plan
-from phantomdb.core.types.polymorphic import polymorphic
-from phantomdb.core.values import (
+from phantomdb.frontends.sql.binding import clauses as c
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.built_ins import is_reached
+from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
+from phantomdb.frontends.sql.binding.operator_functions import NUMBERS, operator_functions
+from phantomdb.frontends.sql.binding.scope import Scope
+from phantomdb.frontends.sql.routines.calls import arguments_of
+from phantomdb.frontends.sql.routines.inlining import inside
+from phantomdb.frontends.sql.routines.overloads import functions_named, invocation_among
+from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query.catalog.objects import Function, FunctionParameter, Support
+from phantomdb.query.errors import DatatypeMismatch, UndefinedFunction
+from phantomdb.query.functions.registry import FunctionKind
+from phantomdb.query.plans import plan
+from phantomdb.query.types.polymorphic import polymorphic
+from phantomdb.query.values import (
     ANY,
     BIGINT,
     BOOL,
@@ -31,17 +41,7 @@ from phantomdb.core.values import (
     Type,
     array,
 )
-from phantomdb.core.values.coercion import same_shape
-from phantomdb.frontends.sql.binding import clauses as c
-from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
-from phantomdb.frontends.sql.binding.built_ins import is_reached
-from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
-from phantomdb.frontends.sql.binding.operator_functions import NUMBERS, operator_functions
-from phantomdb.frontends.sql.binding.scope import Scope
-from phantomdb.frontends.sql.routines.calls import arguments_of
-from phantomdb.frontends.sql.routines.inlining import inside
-from phantomdb.frontends.sql.routines.overloads import functions_named, invocation_among
-from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query.values.coercion import same_shape
 
 _ORDERED = {
     "numeric_": NUMERIC,

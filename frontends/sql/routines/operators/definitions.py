@@ -5,19 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Function, Operator, Support
-from phantomdb.core.catalog.signatures import current_type, signature_of
-from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import (
-    DuplicateFunction,
-    FeatureNotSupported,
-    InvalidFunctionDefinition,
-    UndefinedFunction,
-)
-from phantomdb.core.plans.builder import COMPARISONS
-from phantomdb.core.query.notices import warning
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, name_in, only, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema
@@ -25,6 +12,19 @@ from phantomdb.frontends.sql.routines.definitions import declared_type, with_typ
 from phantomdb.frontends.sql.routines.operators.uses import function_behind, is_built_in, operators_named
 from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Function, Operator, Support
+from phantomdb.query.catalog.signatures import current_type, signature_of
+from phantomdb.query.catalog.work import Change
+from phantomdb.query.errors import (
+    DuplicateFunction,
+    FeatureNotSupported,
+    InvalidFunctionDefinition,
+    UndefinedFunction,
+)
+from phantomdb.query.notices import warning
+from phantomdb.query.plans.builder import COMPARISONS
+from phantomdb.query.values import Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -9,9 +9,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Function, Operator
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
+from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS, Names
+from phantomdb.frontends.sql.routines.calls import arguments_of, require_execute
+from phantomdb.frontends.sql.routines.overloads import Candidate, fitting, with_arguments
+from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.objects import Function, Operator
+from phantomdb.query.errors import (
     AmbiguousFunction,
     DatatypeMismatch,
     FeatureNotSupported,
@@ -19,18 +24,13 @@ from phantomdb.core.errors.statements import (
     UndefinedFunction,
     WrongObjectType,
 )
-from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import COMPARISONS, Builder, is_untyped
-from phantomdb.core.plans.facts import VOLATILE, facts
-from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.support.long_calls import check_call
-from phantomdb.core.values import BIGINT, BOOL, TEXT, array
-from phantomdb.core.values.coercion import same_shape
-from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
-from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS, Names
-from phantomdb.frontends.sql.routines.calls import arguments_of, require_execute
-from phantomdb.frontends.sql.routines.overloads import Candidate, fitting, with_arguments
-from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import COMPARISONS, Builder, is_untyped
+from phantomdb.query.plans.facts import VOLATILE, facts
+from phantomdb.query.plans.rewrite import walk
+from phantomdb.query.support.long_calls import check_call
+from phantomdb.query.values import BIGINT, BOOL, TEXT, array
+from phantomdb.query.values.coercion import same_shape
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

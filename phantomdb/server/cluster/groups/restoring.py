@@ -5,7 +5,7 @@
     one commit      the catalog and the last of db.kv: only now is a table visible
     many commits    the backlog of consumers, if there is one. The last commit removes the note
 
-With a backlog, rows and catalog are those of the oldest consumer's position (core/backups/backlog.py). A cluster gives
+With a backlog, rows and catalog are those of the oldest consumer's position (core/storage/backlog.py). A cluster gives
 the redone commits new timestamps, so each consumer gets its position when the redo passes the one that it had.
 
 After an interruption the note allows the same command again, which removes what the last one has left.
@@ -25,13 +25,10 @@ from msgspec.structs import replace
 from phantomdb.cluster.groups.map import PREFIX as NOTE_PREFIX
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-from phantomdb.core.backups.backlog import Backlog, add_writes, backlog_of
-from phantomdb.core.backups.commits import Write
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, CONSUMERS, COUNTERS, ROWS_PREFIX, VERSION_KEY, after
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.options import Options
+from phantomdb.core.storage.backlog import Backlog, add_writes, backlog_of
+from phantomdb.core.storage.commits import Write
 from phantomdb.core.storage.consumers import decode, moved
 from phantomdb.core.storage.history import database_of, history_of, save
 from phantomdb.core.storage.limits import FORMAT_OF_LARGE_VALUES, KV_PREFIX
@@ -39,7 +36,10 @@ from phantomdb.core.storage.read_only import naming_originals
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.storage.verification import verify_store
-from phantomdb.core.tables.sharding_rules import has_groups, rules_of, write_rules
+from phantomdb.embedded.database import Database
+from phantomdb.query.catalog.keys import CATALOG_PREFIX, CONSUMERS, COUNTERS, ROWS_PREFIX, VERSION_KEY, after
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.tables.sharding_rules import has_groups, rules_of, write_rules
 
 NOTE = b"restoring"  # its value: the restore's own random number, and the catalog's version
 TOKEN_BYTES = 16

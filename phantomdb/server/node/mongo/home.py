@@ -12,15 +12,15 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.frontends.document.sharding import hash_slot_of
+from phantomdb.query.errors import StatementCancelled
 from phantomdb.server.delivery import Delivery
 from phantomdb.server.node.shadows.frames import CANCEL, DATA, DECLINED
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.wire.command import Command
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.shadows.links import Link, Links
 

@@ -27,11 +27,11 @@ from phantomdb.server.node.receipt_store import SESSION_BYTES, ReceiptStore
 from phantomdb.server.node.receipts import Receipts, ShardKey, Superseded
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.wire.command import Command, Subject
     from phantomdb.frontends.document.wire.messages import Request
+    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.client import Client
     from phantomdb.server.cluster.view import MemberView
     from phantomdb.server.node.server_state import ServerState

@@ -7,20 +7,20 @@ import threading
 from typing import TYPE_CHECKING, Protocol, cast
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
-from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import waiting
 from phantomdb.protocol._ext.answering import Answering
 from phantomdb.protocol._ext.sending import STRANGER_BYTES_MAX, STREAMED_BYTES, UNREAD_BYTES
+from phantomdb.query.errors import StatementCancelled
 from phantomdb.server.admission.client import Client
 
 if TYPE_CHECKING:
     import socket
     from collections.abc import Callable
 
-    from phantomdb.core.frontends.interfaces import HostedFrontend, WireFrontend
     from phantomdb.core.storage.term import Term
-    from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.query.plugins.interfaces import HostedFrontend, WireFrontend
+    from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.server_state import ServerState
     from phantomdb.server.node.shadows.links import Links

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.roles import role_named
 from phantomdb.protocol import curve
 from phantomdb.protocol._ext.relaying import Framing, ShadowEnd
 from phantomdb.protocol._ext.sending import Sender
 from phantomdb.protocol.errors import Unauthorized
+from phantomdb.query.roles import role_named
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.node.mongo.peer import WirePeer
 from phantomdb.server.node.shadows import frames
@@ -19,7 +19,7 @@ from phantomdb.server.node.shadows import frames
 if TYPE_CHECKING:
     import socket
 
-    from phantomdb.core.frontends.interfaces import HostedFrontend
+    from phantomdb.query.plugins.interfaces import HostedFrontend
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.shadows.links import Links
 

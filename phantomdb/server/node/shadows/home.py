@@ -14,13 +14,13 @@ import time
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors import CommitUnknown, CorruptionError
-from phantomdb.core.errors.statements import SessionTerminated
-from phantomdb.core.frontends.moving import INSIDE, OUTSIDE, Loss
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol._ext.answering import WAITING_BYTES
 from phantomdb.protocol._ext.relaying import HomeEnd
 from phantomdb.protocol._ext.sending import STREAMED_BYTES
+from phantomdb.query.errors import SessionTerminated
+from phantomdb.query.plugins.moving import INSIDE, OUTSIDE, Loss
 from phantomdb.server.delivery import Delivery
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import Conversation
@@ -30,8 +30,8 @@ from phantomdb.server.node.shadows.frames import DATA
 if TYPE_CHECKING:
     import socket
 
-    from phantomdb.core.frontends.interfaces import HostedFrontend
-    from phantomdb.core.frontends.moving import Counterpart
+    from phantomdb.query.plugins.interfaces import HostedFrontend
+    from phantomdb.query.plugins.moving import Counterpart
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.shadows.links import Link, Links
 

@@ -20,7 +20,7 @@ from phantomdb.protocol.sockets import ask_whether_alive
 from phantomdb.server.node.shadows.frames import FRAME_BYTES_MAX, HELLO, MAGIC, MONGO_MAGIC, Hello
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.client import Client
     from phantomdb.server.cluster.view import MemberView
     from phantomdb.server.node.server_state import ServerState

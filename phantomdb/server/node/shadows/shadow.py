@@ -6,9 +6,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.errors.statements import SessionTerminated
-from phantomdb.core.frontends import frontend
-from phantomdb.core.frontends.moving import Counterpart, MovingConversation
+from phantomdb.query.errors import SessionTerminated
+from phantomdb.query.plugins import frontend
+from phantomdb.query.plugins.moving import Counterpart, MovingConversation
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import Conversation
 from phantomdb.server.node.shadows import frames

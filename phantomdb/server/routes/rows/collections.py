@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 
 from bson import Int64, json_util
 
-from phantomdb.core.catalog.objects import Table
-from phantomdb.core.errors.statements import UndefinedObject
+from phantomdb.query.catalog.objects import Table
+from phantomdb.query.errors import UndefinedObject
 from phantomdb.server.failures import Invalid
 from phantomdb.server.routes import documents
 from phantomdb.server.routes.document_files import Document
@@ -38,7 +38,7 @@ from phantomdb.server.routes.streams import Pieces
 if TYPE_CHECKING:
     from pymongo.results import UpdateResult
 
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
 
 _INT32 = range(-(1 << 31), 1 << 31)
 

@@ -12,9 +12,9 @@ from typing import Annotated
 
 import msgspec
 
-from phantomdb.core._ext.values import document
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
+from phantomdb.core._ext.codec import document
 from phantomdb.core.errors import CorruptionError
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.server.failures import Invalid
 
 Cell = str | None

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, TypeVar
 
 from starlette.responses import Response
 
-from phantomdb.core.catalog.objects import Table, View
-from phantomdb.core.errors.statements import InsufficientPrivilege, UndefinedTable
-from phantomdb.core.files.names import Name, as_collection, find
-from phantomdb.core.python_functions.context import run_until_committed
-from phantomdb.core.values.json_outputs import encode
+from phantomdb.query.catalog.objects import Table, View
+from phantomdb.query.errors import InsufficientPrivilege, UndefinedTable
+from phantomdb.query.files.names import Name, as_collection, find
+from phantomdb.query.python_functions.context import run_until_committed
+from phantomdb.query.values.json_outputs import encode
 from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.document_files import MEDIA_TYPES
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
@@ -40,7 +40,7 @@ from phantomdb.server.routes.rows.tables import TableRows
 from phantomdb.server.routes.streams import Pieces, streamed, wanted
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.sessions.session import Session
 
 B = TypeVar("B", bound=Source)
 Rows = TableRows | CollectionRows

@@ -10,21 +10,21 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from phantomdb.core.catalog.objects import Column, Table, View
-from phantomdb.core.catalog.system.written import index_part
-from phantomdb.core.errors.statements import (
+from phantomdb.query.catalog.objects import Column, Table, View
+from phantomdb.query.catalog.system.written import index_part
+from phantomdb.query.errors import (
     QueryError,
     ReadOnlyTransaction,
     SyntaxFailure,
     UndefinedColumn,
     UndefinedObject,
 )
-from phantomdb.core.files.names import Name
-from phantomdb.core.functions.text.quoting import quote_ident, quote_literal
-from phantomdb.core.indexes.searchable import BM25, Searchable, searchables
-from phantomdb.core.plans.facts import EFFECTS, MODIFIES, runs_text, traits_of
-from phantomdb.core.values import Type
-from phantomdb.core.values.casts import reader, to_text
+from phantomdb.query.files.names import Name
+from phantomdb.query.functions.text.quoting import quote_ident, quote_literal
+from phantomdb.query.indexes.searchable import BM25, Searchable, searchables
+from phantomdb.query.plans.facts import EFFECTS, MODIFIES, runs_text, traits_of
+from phantomdb.query.values import Type
+from phantomdb.query.values.casts import reader, to_text
 from phantomdb.server.failures import Invalid
 from phantomdb.server.routes.rows.messages import (
     Cell,
@@ -43,8 +43,8 @@ from phantomdb.server.routes.rows.messages import (
 from phantomdb.server.routes.streams import Pieces, write_rows
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.result import RowStream
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.query.result import RowStream
+    from phantomdb.query.sessions.session import Session
 
 T = TypeVar("T")
 Page = Callable[[Iterator[GridRow]], tuple[list[GridRow], bool]]  # takes rows for one; also says whether more follow

@@ -8,8 +8,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 
 
 @pytest.fixture

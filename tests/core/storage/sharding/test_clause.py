@@ -9,12 +9,12 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import QueryError, UniqueViolation
 from phantomdb.core.storage.sharding.router import ROOT
-from phantomdb.core.tables import work
-from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.frontends.document.errors import BadValue, ShardKeyNotFound
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.errors import QueryError, UniqueViolation
+from phantomdb.query.tables import work
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 from tests.support.tables.placement import counts, is_sharded, keys_by_place, requests_of, table_of
 
 ORDERS = """CREATE TABLE orders (customer bigint, id int, code text UNIQUE, total int, PRIMARY KEY (customer, id))

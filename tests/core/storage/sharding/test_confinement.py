@@ -10,11 +10,11 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.core.catalog.objects import ShardPrefix
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import ForeignKeyViolation, QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.catalog.objects import ShardPrefix
+from phantomdb.query.errors import ForeignKeyViolation, QueryError
+from tests.simulator.local_groups import LocalGroups
 from tests.support.tables.placement import groups_asked
 from tests.support.waiting import PATIENCE_S
 
@@ -241,7 +241,7 @@ def test_a_live_query_notices_the_first_such_child(db: phantomdb.Database) -> No
 def test_it_is_found_where_the_catalog_has_no_id_for_shared_tenants(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("phantomdb.core.catalog.sharding.ShardPrefix", lambda *fields: ShardPrefix(*fields[:3]))
+    monkeypatch.setattr("phantomdb.query.catalog.sharding.ShardPrefix", lambda *fields: ShardPrefix(*fields[:3]))
     create(db)
     monkeypatch.undo()
     db.sql(f"{BOTH}; ALTER TABLE task{BY_TENANT}")

@@ -12,9 +12,9 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import IntegrityViolation
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.errors import IntegrityViolation
+from tests.simulator.local_groups import LocalGroups
 
 SPREAD = "PARTITION BY HASH (id)"
 TABLES = """

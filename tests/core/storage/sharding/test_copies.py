@@ -11,17 +11,17 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import GroupUnavailable, RetryableConflict
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.storage.sharding import changes, moves
 from phantomdb.core.storage.sharding.copier import Copier, Outdated
 from phantomdb.core.storage.sharding.router import ROOT, WorkByGroup
-from phantomdb.core.tables import sharding
-from phantomdb.core.tables.agreement import check_tables
-from phantomdb.core.tables.changes import watch_rows
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.catalog.keys import ROWS_PREFIX
+from phantomdb.query.tables import sharding
+from phantomdb.query.tables.agreement import check_tables
+from phantomdb.query.tables.changes import watch_rows
+from tests.simulator.local_groups import LocalGroups
 from tests.support.tables.placement import counts, is_sharded, keys_by_place, table_of
 
 pytestmark = pytest.mark.slow

@@ -11,17 +11,17 @@ import pytest
 import phantomdb
 from phantomdb.attached import feeds
 from phantomdb.attached.messages import Handlers, call_of, result_of
-from phantomdb.core.backups.point_in_time import restore_as_of
-from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.backups.point_in_time import restore_as_of
 from phantomdb.core.errors import FeedLost, FileAlreadyExists, SnapshotTooOld
 from phantomdb.core.storage.feed import Feed, open_feed
 from phantomdb.core.storage.sharding import changes
 from phantomdb.core.storage.sharding.feed import ShardedFeed
 from phantomdb.core.storage.sharding.participant import Participant
-from phantomdb.core.tables import old_rows
-from phantomdb.core.tables.changes import watch_rows
-from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.catalog.keys import ROWS_PREFIX
+from phantomdb.query.tables import old_rows
+from phantomdb.query.tables.changes import watch_rows
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 from tests.support.tables.placement import counts, is_sharded
 
 pytestmark = pytest.mark.slow

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import UniqueViolation
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.errors import UniqueViolation
+from tests.simulator.local_groups import LocalGroups
 from tests.support.indexes import by_index, column
 
 pytestmark = pytest.mark.slow

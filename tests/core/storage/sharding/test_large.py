@@ -10,15 +10,15 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import LimitExceeded, RetryableConflict
-from phantomdb.core.query.planning.foreign_changes import ForeignChanges
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import ROOT, WouldBlock
 from phantomdb.core.storage.sharding.rules import Rules
 from phantomdb.core.support import stopping
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.catalog.keys import ROWS_PREFIX
+from phantomdb.query.planning.foreign_changes import ForeignChanges
+from tests.simulator.local_groups import LocalGroups
 from tests.support.blocks import outside
 
 ROWS = 3000  # 3 MB, and a transaction keeps 2.5 MB in memory

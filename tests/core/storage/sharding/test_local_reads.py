@@ -10,12 +10,12 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, ROOT
-from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 from tests.support.storage.replicas import Node
 from tests.support.tables.placement import groups_asked, requests_of, table_of
 

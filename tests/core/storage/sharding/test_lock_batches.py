@@ -8,11 +8,11 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import LockNotAvailable
-from phantomdb.core.query.rows import locks
-from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.storage.sharding.routing import Routing
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.errors import LockNotAvailable
+from phantomdb.query.executors.rows import locks
+from phantomdb.query.sessions.session import Session
+from tests.simulator.local_groups import LocalGroups
 from tests.support.tables.placement import requests_of
 
 JOBS = "SELECT id FROM job ORDER BY id"

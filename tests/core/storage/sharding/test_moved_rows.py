@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.backups.commits import Commits, snapshot_of
-from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.commits import Commits, snapshot_of
 from phantomdb.core.storage.feed import open_feed
 from phantomdb.core.storage.sharding import changes, feed, moved_rows
-from phantomdb.core.tables.changes import watch_rows
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.catalog.keys import ROWS_PREFIX
+from phantomdb.query.tables.changes import watch_rows
+from tests.simulator.local_groups import LocalGroups
 
 pytestmark = pytest.mark.slow
 

@@ -5,8 +5,8 @@ from contextlib import closing
 import pytest
 
 import phantomdb
-from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 
 
 @pytest.mark.slow

@@ -9,14 +9,14 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.sharding.placement import Rule, rule_bytes
-from phantomdb.core.catalog.keys import id_prefix
 from phantomdb.core.errors import CorruptionError, RetryableConflict
-from phantomdb.core.errors.statements import ExclusionViolation
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.storage.transactions import Isolation
-from phantomdb.core.tables.agreement import check_tables
-from phantomdb.core.tables.sharding_rules import rules_of
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.catalog.keys import id_prefix
+from phantomdb.query.errors import ExclusionViolation
+from phantomdb.query.tables.agreement import check_tables
+from phantomdb.query.tables.sharding_rules import rules_of
+from tests.simulator.local_groups import LocalGroups
 from tests.support.searches import INDEXES
 from tests.support.tables.placement import groups_asked, keys_by_place, table_of
 from tests.support.texts import random_text

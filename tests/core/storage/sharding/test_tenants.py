@@ -18,19 +18,19 @@ from graphql import get_introspection_query
 
 import phantomdb
 from phantomdb.core.errors import GroupUnavailable, PhantomError, RetryableConflict
-from phantomdb.core.errors.statements import ForeignKeyViolation, QueryError, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.planning.confinement import present
-from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES
 from phantomdb.core.storage.sharding.router import ROOT
-from phantomdb.core.tables.agreement import check_tables
-from phantomdb.core.tables.changes import watch_rows
-from phantomdb.core.tables.tenants.shared import SharedTenants
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, DuplicateKey, ShardKeyNotFound
 from phantomdb.frontends.sql.frontend import SqlSession
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.errors import ForeignKeyViolation, QueryError, UniqueViolation
+from phantomdb.query.planning.confinement import present
+from phantomdb.query.sessions.session import Session
+from phantomdb.query.tables.agreement import check_tables
+from phantomdb.query.tables.changes import watch_rows
+from phantomdb.query.tables.tenants.shared import SharedTenants
+from tests.simulator.local_groups import LocalGroups
 from tests.support.paths import TESTS
 from tests.support.tables.placement import counts, groups_asked, is_sharded, keys_by_place, requests_of, table_of
 

@@ -10,11 +10,11 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import ForeignKeyViolation, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding import fetching
-from phantomdb.core.tables.sharding import shard_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.errors import ForeignKeyViolation, UniqueViolation
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 from tests.support.blocks import outside
 from tests.support.tables.placement import requests_of
 

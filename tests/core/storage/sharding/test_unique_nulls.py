@@ -7,10 +7,10 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.sharding.placement import Rule, rule_bytes, with_rule_for_nulls
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES
-from phantomdb.core.tables.agreement import check_tables
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.errors import UniqueViolation
+from phantomdb.query.tables.agreement import check_tables
+from tests.simulator.local_groups import LocalGroups
 from tests.support.tables.placement import counts, groups_asked, is_sharded
 
 pytestmark = pytest.mark.slow

@@ -8,9 +8,9 @@ import bson
 import pytest
 
 import phantomdb
-from phantomdb.core.catalog.keys import id_range
 from phantomdb.errors import InsufficientPrivilege
 from phantomdb.frontends.document.storage import measures
+from phantomdb.query.catalog.keys import id_range
 from tests.support.documents.answers import code_of
 
 ITEMS = [{"_id": n, "k": n % 7, "text": "x" * (n % 10), "tags": [1, 2]} for n in range(50)]

@@ -15,11 +15,11 @@ from pymongo.errors import OperationFailure
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.indexes.sharding import answering
-from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.errors import InsufficientPrivilege, QueryError, RetryableConflict
 from phantomdb.frontends.document.storage.documents import PlainDocuments
-from phantomdb.testing.local_groups import LocalGroups
+from phantomdb.query.indexes.sharding import answering
+from phantomdb.query.tables.sharding import shard_tables
+from tests.simulator.local_groups import LocalGroups
 from tests.support.documents.searches import DYNAMIC, SCORE, clause, ids, near, scores, text, vector_index
 from tests.support.texts import bm25
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported
+from phantomdb.query.errors import CheckViolation, FeatureNotSupported
 from tests.support.postgresql.both_servers import Both, script
 
 pytestmark = pytest.mark.slow

@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core.errors.statements import (
+from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import (
     DependentObjects,
     InvalidTextRepresentation,
     InvalidTransactionState,
@@ -17,7 +18,6 @@ from phantomdb.core.errors.statements import (
     TransactionAborted,
     UniqueViolation,
 )
-from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
 pytestmark = pytest.mark.variants("no-shortcuts", "sharded", "compacting")

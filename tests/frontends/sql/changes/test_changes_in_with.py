@@ -9,8 +9,8 @@ import pytest
 
 import phantomdb
 from phantomdb import dbapi
-from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSupported
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import CardinalityViolation, FeatureNotSupported
 from tests.support.sql.database import sql_database
 
 SETUP = """

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.query.errors import FeatureNotSupported
 
 
 @pytest.fixture

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core.errors import statements as e
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query import errors as e
 from tests.support.sql.database import sql_database
 
 pytestmark = pytest.mark.variants("sharded")

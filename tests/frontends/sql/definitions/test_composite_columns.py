@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidTextRepresentation
+from phantomdb.query.errors import FeatureNotSupported, InvalidTextRepresentation
 
 SETUP = """CREATE TYPE unit AS ENUM ('g', 'kg'); CREATE TYPE weight AS (amount numeric(4, 1), unit unit);
            CREATE TABLE item (id integer PRIMARY KEY, weight weight); INSERT INTO item VALUES (1, (10, 'g'))"""

@@ -7,22 +7,22 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.rows.row_operators import RowProgram
-from phantomdb.core.catalog import catalog, storage
-from phantomdb.core.catalog.keys import id_range
-from phantomdb.core.catalog.kinds import dependencies, renaming
-from phantomdb.core.catalog.storage import CatalogCache
-from phantomdb.core.catalog.types import enumerations
-from phantomdb.core.catalog.work import DropStatistics
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import CheckViolation, DependentObjects, UniqueViolation
-from phantomdb.core.indexes.layout import IndexLayout
-from phantomdb.core.tables import work
-from phantomdb.core.tables.constraints import Reference
-from phantomdb.core.tables.layout import TableLayout
-from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.core.tables.work import reading
 from phantomdb.frontends.sql.routines import replacing
+from phantomdb.query._ext.rows.row_operators import RowProgram
+from phantomdb.query.catalog import catalog, storage
+from phantomdb.query.catalog.keys import id_range
+from phantomdb.query.catalog.kinds import dependencies, renaming
+from phantomdb.query.catalog.storage import CatalogCache
+from phantomdb.query.catalog.types import enumerations
+from phantomdb.query.catalog.work import DropStatistics
+from phantomdb.query.errors import CheckViolation, DependentObjects, UniqueViolation
+from phantomdb.query.indexes.layout import IndexLayout
+from phantomdb.query.tables import work
+from phantomdb.query.tables.constraints import Reference
+from phantomdb.query.tables.layout import TableLayout
+from phantomdb.query.tables.rows import RowTransaction
+from phantomdb.query.tables.work import reading
 from tests.support.blocks import outside
 from tests.support.spies import calls_of
 

@@ -7,13 +7,13 @@ import io
 import pytest
 
 import phantomdb
-from phantomdb.core.catalog.codec import decode, encode
-from phantomdb.core.catalog.objects import Check, Column, Domain, Function, FunctionParameter, StoredExpression
-from phantomdb.core.errors.statements import CheckViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.plans import plan
-from phantomdb.core.values import BOOL, INT
 from phantomdb.frontends.document.errors import ConstraintFailure
+from phantomdb.query.catalog.codec import decode, encode
+from phantomdb.query.catalog.objects import Check, Column, Domain, Function, FunctionParameter, StoredExpression
+from phantomdb.query.errors import CheckViolation
+from phantomdb.query.plans import plan
+from phantomdb.query.values import BOOL, INT
 
 
 def test_domain_checks_apply_to_sql_copy_and_document_writes() -> None:

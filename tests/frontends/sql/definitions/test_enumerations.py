@@ -10,12 +10,12 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.core.catalog.codec import decode, encode
-from phantomdb.core.catalog.objects import Column
-from phantomdb.core.errors import statements as e
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.values import Enumeration, enumerated
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query import errors as e
+from phantomdb.query.catalog.codec import decode, encode
+from phantomdb.query.catalog.objects import Column
+from phantomdb.query.values import Enumeration, enumerated
 from tests.support.sql.database import sql_database
 
 SETUP = """

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE, EXTENSIONS
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.functions.registry import all_overloads
-from phantomdb.core.types.registry import all_types
+from phantomdb.query.catalog.extensions import EXTENSION_OF_TYPE, EXTENSIONS
+from phantomdb.query.functions.registry import all_overloads
+from phantomdb.query.types.registry import all_types
 
 INSTALLED = "SELECT extname, extnamespace::regnamespace::text FROM pg_extension WHERE extname <> 'plpgsql' ORDER BY 1"
 

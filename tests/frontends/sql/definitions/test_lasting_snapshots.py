@@ -7,10 +7,10 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.catalog import locks
-from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.catalog import locks
+from phantomdb.query.catalog.catalog import Catalog
 
 SETUP = """
 CREATE ROLE clerk; CREATE SCHEMA side; CREATE TABLE side.note (a int); CREATE SEQUENCE counter;

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.query.sessions.methods import ProgramSession
+from phantomdb.query.sessions.methods import ProgramSession
 
 ENGLISH, CODE_POINTS = ["adam", "Émile", "Zoe"], ["Zoe", "adam", "Émile"]
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import WrongObjectType
+from phantomdb.query.errors import WrongObjectType
 
 
 def test_a_materialized_view_is_changed_only_by_refresh(tmp_path: Path) -> None:

@@ -9,7 +9,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors import statements as e
+from phantomdb.query import errors as e
 from tests.support.blocks import outside
 
 if TYPE_CHECKING:

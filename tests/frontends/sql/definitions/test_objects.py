@@ -8,9 +8,9 @@ from typing import NamedTuple, get_args
 import pytest
 
 import phantomdb
-from phantomdb.core.catalog.kinds import KINDS
-from phantomdb.core.catalog.objects import CatalogObject, SchemaObject
 from phantomdb.core.errors import PhantomError
+from phantomdb.query.catalog.kinds import KINDS
+from phantomdb.query.catalog.objects import CatalogObject, SchemaObject
 
 
 class Sample(NamedTuple):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from phantomdb.core.errors import statements as e
+from phantomdb.query import errors as e
 from tests.support.sql.database import sql_database
 
 SETUP = """

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import CheckViolation, DependentObjects
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.parse import split
+from phantomdb.query.errors import CheckViolation, DependentObjects
 from tests.support.tables.notes import state_of
 
 TENANTS = "".join(

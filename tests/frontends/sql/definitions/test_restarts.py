@@ -8,10 +8,10 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.catalog.catalog import PUBLIC_ID
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, OBJECTS, after
-from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.catalog.catalog import PUBLIC_ID
+from phantomdb.query.catalog.keys import CATALOG_PREFIX, OBJECTS, after
+from phantomdb.query.catalog.sequences import SequenceStore
 
 
 def next_value(sql: SqlSession) -> int:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from phantomdb.core.catalog.objects import Action, IndexColumn, Table
-from phantomdb.core.catalog.work import (
+from phantomdb.frontends.sql.definitions.steps import Clear, Restart
+from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.catalog.objects import Action, IndexColumn, Table
+from phantomdb.query.catalog.work import (
     BuildIndex,
     DropRange,
     FillColumn,
@@ -14,11 +16,9 @@ from phantomdb.core.catalog.work import (
     ValidateForeignKey,
     ValidateNotNull,
 )
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.plans import plan
-from phantomdb.core.values import ANY, BIGINT, INT, JSON, SMALLINT, TEXT, TIMESTAMPTZ, array, decimal, varchar
-from phantomdb.frontends.sql.definitions.steps import Clear, Restart
-from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import QueryError
+from phantomdb.query.plans import plan
+from phantomdb.query.values import ANY, BIGINT, INT, JSON, SMALLINT, TEXT, TIMESTAMPTZ, array, decimal, varchar
 from tests.support.sql.definitions import Sql
 
 pytestmark = pytest.mark.variants("sharded")
@@ -738,7 +738,7 @@ def test_truncate_clears_the_tables_that_it_reaches(sql: Sql) -> None:
 
 def test_catalog_objects_are_decoded_as_they_were_encoded(sql: Sql) -> None:
     """The objects are what the store can keep."""
-    from phantomdb.core.catalog.codec import decode, encode
+    from phantomdb.query.catalog.codec import decode, encode
 
     sql.run("""create table t (a int generated always as identity, b int default 7 check (b between 1 and 9),
     c text unique,

@@ -10,10 +10,10 @@ import pytest
 from msgspec import Struct
 
 import phantomdb
-from phantomdb.core.catalog import objects
-from phantomdb.core.catalog.kinds import KINDS
-from phantomdb.core.catalog.templates import ID_FIELDS, PAIR_FIELDS
 from phantomdb.core.errors import PhantomError
+from phantomdb.query.catalog import objects
+from phantomdb.query.catalog.kinds import KINDS
+from phantomdb.query.catalog.templates import ID_FIELDS, PAIR_FIELDS
 
 SETUP = """
     CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TYPE pair AS (a integer, b mood);

@@ -12,9 +12,9 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, UPKEEP, after, counter_key
-from phantomdb.core.errors import statements as e
-from phantomdb.core.roles import Role
+from phantomdb.query import errors as e
+from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, UPKEEP, after, counter_key
+from phantomdb.query.roles import Role
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.variants("compacting")

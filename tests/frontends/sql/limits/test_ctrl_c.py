@@ -10,7 +10,7 @@ from types import FrameType
 import pytest
 
 import phantomdb
-from phantomdb.core import context
+from phantomdb.query import context
 
 pytestmark = pytest.mark.own_store("interrupts the store's own code")
 

@@ -10,8 +10,8 @@ from uuid import UUID
 
 import pytest
 
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import QueryError
 from tests.support.sql.database import sql_database
 
 pytestmark = pytest.mark.slow

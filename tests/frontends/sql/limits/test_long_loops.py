@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from phantomdb.core.errors.statements import StatementTimeout
+from phantomdb.query.errors import StatementTimeout
 from tests.support.sql.database import sql_database
 
 TWENTY = "(VALUES " + ", ".join(f"({number})" for number in range(20)) + ")"

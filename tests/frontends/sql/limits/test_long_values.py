@@ -8,13 +8,13 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql import descriptions
 from phantomdb.frontends.sql.binding.binders import ValuesColumn
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.parameters import parameter_types
 from phantomdb.frontends.sql.statements import Statements
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query.errors import QueryError
 
 TABLES = """CREATE TYPE mood AS ENUM ('1', '2'); CREATE DOMAIN small AS int CHECK (VALUE < 9);
     CREATE TABLE t (i int DEFAULT 7, s varchar(3), m mood, d small, j jsonb); CREATE COLLECTION c"""

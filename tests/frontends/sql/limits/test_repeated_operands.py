@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import StatementTooComplex
+from phantomdb.query.errors import StatementTooComplex
 
 
 def nested(form: str, depth: int) -> str:

@@ -5,10 +5,10 @@ import time
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
-from phantomdb.core.functions.registry import scalar
-from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.core.values import BIGINT
+from phantomdb.query.errors import StatementCancelled, StatementTimeout
+from phantomdb.query.functions.registry import scalar
+from phantomdb.query.support.cancellation import Cancellation
+from phantomdb.query.values import BIGINT
 from tests.support.registries import without_traces
 
 SLOW = "outlast(?)"

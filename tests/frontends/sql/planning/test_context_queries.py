@@ -12,8 +12,8 @@ import pytest
 
 import phantomdb
 from phantomdb import dbapi
-from phantomdb.core import context
-from phantomdb.core.query.sessions.session import Session
+from phantomdb.query import context
+from phantomdb.query.sessions.session import Session
 
 pytestmark = pytest.mark.variants("sharded")
 

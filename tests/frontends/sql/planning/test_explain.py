@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors import statements as e
+from phantomdb.query import errors as e
 
 
 @pytest.fixture

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.maps import PersistentMap
 from phantomdb.frontends.sql.effects import may_write
 from phantomdb.frontends.sql.syntax.lifting import DIFFERENT_TEXTS
+from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.maps import PersistentMap
 from tests.support.sql.database import sql_database
 
 SETUP = """

@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from phantomdb.core.errors.statements import InsufficientPrivilege, QueryError
-from phantomdb.core.query.result import Result
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.lifting import DIFFERENT_TEXTS
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query.errors import InsufficientPrivilege, QueryError
+from phantomdb.query.result import Result
 from tests.support.sql.database import sql_database
 
 SETUP = """

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.query.live.queries import LiveResult
-from phantomdb.core.query.planning import links
+from phantomdb.query.live.queries import LiveResult
+from phantomdb.query.planning import links
 
 pytestmark = pytest.mark.variants("sharded")
 

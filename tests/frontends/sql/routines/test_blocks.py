@@ -7,10 +7,10 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.routines import run
+from phantomdb.query.errors import InsufficientPrivilege
 from tests.support.sql.database import sql_database
 
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported, InvalidCursorDefinition, QueryError
-from phantomdb.core.tables import work
+from phantomdb.query.errors import CheckViolation, FeatureNotSupported, InvalidCursorDefinition, QueryError
+from phantomdb.query.tables import work
 from tests.support.paths import TESTS
 
 pytestmark = pytest.mark.variants("sharded")

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from phantomdb.core.errors.statements import AssertFailure, InsufficientPrivilege
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import AssertFailure, InsufficientPrivilege
 from tests.support.sql.database import sql_database
 
 WIDTHS = "number of source and target fields in assignment does not match"

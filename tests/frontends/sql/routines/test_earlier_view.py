@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors import statements as e
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
+from phantomdb.query import errors as e
 
 SCHEMA = """
 CREATE TABLE wide (id integer PRIMARY KEY, n integer, filler text);

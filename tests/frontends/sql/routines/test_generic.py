@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import FeatureNotSupported, InsufficientPrivilege, InvalidDefinition
+from phantomdb.query.errors import FeatureNotSupported, InsufficientPrivilege, InvalidDefinition
 
 TABLE = "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 2), (2, 3), (3, 4)"
 SAME = "CREATE FUNCTION same(anyelement) RETURNS anyelement LANGUAGE plpgsql STABLE AS 'BEGIN RETURN $1; END'"

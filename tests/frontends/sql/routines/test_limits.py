@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from phantomdb.core.errors.statements import MemoryBudgetExceeded, StatementTimeout, StatementTooComplex
-from phantomdb.core.support.budgets import Budget, run_within
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import MemoryBudgetExceeded, StatementTimeout, StatementTooComplex
+from phantomdb.query.support.budgets import Budget, run_within
 from tests.support.sql.database import sql_database
 
 DEPTH = 1000

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import AmbiguousColumn
+from phantomdb.query.errors import AmbiguousColumn
 
 pytestmark = pytest.mark.variants("sharded")
 

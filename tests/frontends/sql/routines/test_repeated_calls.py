@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.plans import repeated_calls
-from phantomdb.core.query.sessions.routines import SessionRoutines
+from phantomdb.query.plans import repeated_calls
+from phantomdb.query.sessions.routines import SessionRoutines
 
 TENANTS = """
 CREATE ROLE member;

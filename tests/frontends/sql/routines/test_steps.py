@@ -8,9 +8,9 @@ from decimal import Decimal
 
 import pytest
 
-from phantomdb.core.errors import statements as e
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query import errors as e
 from tests.support.sql.database import sql_database
 
 

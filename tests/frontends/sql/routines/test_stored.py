@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import CheckViolation
+from phantomdb.query.errors import CheckViolation
 from tests.support.paths import TESTS
 
 pytestmark = pytest.mark.variants("sharded")

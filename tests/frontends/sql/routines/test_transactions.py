@@ -12,11 +12,11 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, RetryableConflict
-from phantomdb.core.errors.sqlstates import sqlstate_of
-from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidTransactionTermination, UniqueViolation
-from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.storage.sharding.remote_intents import LOST
 from phantomdb.protocol.errors import described, error_of
+from phantomdb.query.errors import InsufficientPrivilege, InvalidTransactionTermination, UniqueViolation
+from phantomdb.query.sessions.session import Session
+from phantomdb.query.sqlstates import sqlstate_of
 from tests.support.postgresql import wire
 from tests.support.waiting import PATIENCE_S, until
 

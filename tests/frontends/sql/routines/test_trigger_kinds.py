@@ -13,7 +13,7 @@ from pymongo.errors import BulkWriteError
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import (
+from phantomdb.query.errors import (
     FeatureNotSupported,
     ForeignKeyViolation,
     InsufficientPrivilege,

@@ -7,12 +7,12 @@ import io
 import pytest
 
 import phantomdb
-from phantomdb.core.catalog.codec import decode, encode
-from phantomdb.core.catalog.objects import StoredExpression, Trigger, TriggerStep
-from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, RaisedException, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.plans import plan
-from phantomdb.core.values import BOOL, INT
+from phantomdb.query.catalog.codec import decode, encode
+from phantomdb.query.catalog.objects import StoredExpression, Trigger, TriggerStep
+from phantomdb.query.errors import FeatureNotSupported, QueryError, RaisedException, UniqueViolation
+from phantomdb.query.plans import plan
+from phantomdb.query.values import BOOL, INT
 
 pytestmark = pytest.mark.variants("no-shortcuts", "sharded", "compacting")
 

@@ -16,7 +16,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import LimitExceeded, PhantomError
-from phantomdb.core.errors.statements import (
+from phantomdb.query.errors import (
     CharacterNotInRepertoire,
     FeatureNotSupported,
     ProgramLimitExceeded,

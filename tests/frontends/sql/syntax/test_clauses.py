@@ -15,8 +15,8 @@ from typing import Any
 import pgparse
 import pytest
 
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import FeatureNotSupported
 from tests.support.sql.database import sql_database
 
 # Functions that look at all fields, whatever they mean.

@@ -9,11 +9,11 @@ from decimal import Decimal
 import pgparse
 import pytest
 
-from phantomdb.core._ext.text import sql_text
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.query.result import Result
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query._ext.text import sql_text
+from phantomdb.query.errors import QueryError
+from phantomdb.query.result import Result
 from tests.support.sql.database import sql_database
 
 SETUP = """

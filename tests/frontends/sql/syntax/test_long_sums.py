@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax import long_sums
+from phantomdb.query.errors import QueryError
 from tests.support.sql.database import sql_database
 
 WIDTH = 600

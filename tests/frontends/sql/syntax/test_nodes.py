@@ -14,13 +14,13 @@ from pathlib import Path
 
 import pytest
 
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.binding import calls, expressions
 from phantomdb.frontends.sql.definitions import statements as definitions
 from phantomdb.frontends.sql.routines import statements as plpgsql
 from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.syntax.parse import names_of, split
 from phantomdb.frontends.sql.utility import statements as utility
+from phantomdb.query.errors import QueryError
 from tests.support.sql.database import ITEMS, sql_database
 from tests.support.sql.syntax_nodes import STUB, stub
 

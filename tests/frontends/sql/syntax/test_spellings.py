@@ -9,7 +9,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import FeatureNotSupported, ProgramLimitExceeded, QueryError, UndefinedColumn
+from phantomdb.query.errors import FeatureNotSupported, ProgramLimitExceeded, QueryError, UndefinedColumn
 
 pytestmark = pytest.mark.variants("sharded")
 

@@ -7,9 +7,9 @@ from datetime import UTC, datetime
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import ForeignKeyViolation, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.fast.control import Control
+from phantomdb.query.errors import ForeignKeyViolation, UniqueViolation
+from phantomdb.query.fast.control import Control
 
 pytestmark = pytest.mark.variants("sharded")
 

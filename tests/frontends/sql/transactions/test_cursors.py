@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core.errors import statements as e
-from phantomdb.core.query.result import stored
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query import errors as e
+from phantomdb.query.result import stored
 from tests.support.sql.database import sql_database
 
 pytestmark = pytest.mark.variants("compacting")

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import FeatureNotSupported, StatementCancelled
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query.errors import FeatureNotSupported, StatementCancelled
 from tests.support.blocks import outside
 
 SETUP = """

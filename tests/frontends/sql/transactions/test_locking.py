@@ -11,10 +11,10 @@ import pytest
 import phantomdb
 from phantomdb import dbapi
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors import statements as e
 from phantomdb.core.storage.locks.holder import LockHolder
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query import errors as e
 from tests.support.sql.database import sql_database
 
 pytestmark = pytest.mark.variants("sharded", "compacting")

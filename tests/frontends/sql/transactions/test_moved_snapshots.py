@@ -10,11 +10,11 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors import statements as e
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.storage.locks.holder import LockHolder
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.query import errors as e
+from phantomdb.query.sessions.session import Session
 from tests.support.blocks import outside
 
 LEVELS = ["repeatable read", "serializable"]

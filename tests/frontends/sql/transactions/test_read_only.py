@@ -3,7 +3,7 @@
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import InsufficientPrivilege, QueryError, ReadOnlyTransaction, TransactionAborted
+from phantomdb.query.errors import InsufficientPrivilege, QueryError, ReadOnlyTransaction, TransactionAborted
 
 SETUP = """
 CREATE TABLE kept (id int PRIMARY KEY);

@@ -9,10 +9,10 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.storage.transactions.write_set import WriteSetProbe
 from phantomdb.core.errors import LimitExceeded
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.query.result import Result
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query.errors import QueryError
+from phantomdb.query.result import Result
 from tests.support.sql.database import sql_database
 
 

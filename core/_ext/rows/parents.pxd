@@ -1,6 +1,0 @@
-# The read by which a foreign key finds its parent.
-from libc.stddef cimport size_t
-
-from ..storage.transactions.transaction cimport TransactionCore
-
-cdef bint has_parent(TransactionCore core, const char *key, size_t key_size) except -1

@@ -1,8 +1,0 @@
-"""The index method for overlaps, behind USING gist and spgist and behind every exclusion constraint.
-
-classes.py        the operator classes: ranges and networks as intervals of integers
-method.py         the method: entries, searches, and the keys that an exclusion constraint relies on
-declarations.py   which exclusion constraints may be declared
-
-core/_ext/rows/interval_grid.pyx says where an interval has its entries, and finds those that overlap another.
-"""

@@ -1,1 +1,0 @@
-"""The functions that read the catalog or the session. All others are in core/functions."""

@@ -1,0 +1,21 @@
+"""A stable sort of any number of rows: an external merge sort."""
+
+from collections.abc import Iterator
+from typing import Generic, TypeVar, final
+
+from phantomdb.query._ext.rows.spilling.holding import Holding
+from phantomdb.query.memory.account import Claim
+
+_T = TypeVar("_T")
+
+@final
+class Sorter(Holding, Generic[_T]):
+    """Sorts rows by their keys. Those with equal keys keep their order. `directions`: (is_descending, nulls_first) of
+    each key."""
+
+    def __init__(self, directions: list[tuple[bool, bool]], purpose: str, claim: Claim | None = None) -> None: ...
+    def add(self, keys: list[object], row: _T) -> int:
+        """Raises OutOfQueryMemory if the temporary files have no room."""
+
+    def __iter__(self) -> Iterator[_T]:
+        """The rows in order, once."""

@@ -1,0 +1,1 @@
+"""Operations on encoded values: orders, paths into documents, ranges, times and hashes."""

@@ -1,0 +1,25 @@
+"""What the copies need of the QueryEngine that owns them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.query.executors.vector.executor import VectorExecutor
+    from phantomdb.query.planning.statistics import StatisticsCache
+    from phantomdb.query.tables.rows import TableStore
+
+
+class Host(Protocol):
+    store: LocalStore
+    tables: TableStore
+
+    @property
+    def statistics(self) -> StatisticsCache: ...
+
+    @property
+    def vector(self) -> VectorExecutor: ...
+
+    @property
+    def temporary_folder(self) -> str | None: ...

@@ -1,0 +1,43 @@
+"""The fragments of a query in EXPLAIN: each stands below the node that gathers its rows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from phantomdb.query.explain.trees import ExplainedNode, Tree, of_rows
+from phantomdb.query.fragments.planning import gather_name
+
+if TYPE_CHECKING:
+    from phantomdb.query.fast.prepared import PreparedQuery
+    from phantomdb.query.fragments.asking import DistributedQuery, PreparedFragment
+
+
+def add_fragments(root: ExplainedNode, query: DistributedQuery[PreparedQuery], tree: Tree) -> None:
+    """Adds the fragments to the tree of the rest of their query."""
+    root.has_fragments = True
+    by_name = {node.name.rpartition(": ")[2]: node for node in _nodes(root)}  # after "SubPlan 1: "
+    for position, fragment in enumerate(query.fragments):
+        if (gather := by_name.get(name := gather_name(position))) is None:  # DuckDB's profile has other names
+            root.inputs.append(gather := ExplainedNode(name))
+        count, group_count = fragment.value_count, query.group_count
+        each = "" if count == 1 else " for each value"
+        gather.details["Groups"] = f"all {group_count}" if count is None else f"1 of {group_count}{each}"
+        gather.inputs = [_expected(fragment, tree)]
+
+
+def _expected(fragment: PreparedFragment, tree: Tree) -> ExplainedNode:
+    """Returns the plan that the groups are expected to run. Each plans by itself, and may differ for its own rows."""
+    if not tree.is_verbose and (row_plan := fragment.row_plan(tree.catalog)) is not None:
+        return of_rows(row_plan.summary, is_measured=False)
+    shown = tree.node(fragment.node)
+    for node in _nodes(shown):
+        for detail in ("Access", "Groups"):  # only a group knows whether it has a column copy
+            node.details.pop(detail, None)
+    return shown
+
+
+def _nodes(root: ExplainedNode) -> Iterator[ExplainedNode]:
+    yield root
+    for node in root.inputs:
+        yield from _nodes(node)

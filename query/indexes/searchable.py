@@ -1,0 +1,70 @@
+"""What the indexes of a table offer to search, for GraphQL and the console, which write the queries for their users.
+
+USING bm25 (body)                               words in body, ranked by <@>
+USING gin (to_tsvector('english', body))        words in body, ranked by ts_rank()
+USING hnsw (embedding vector_cosine_ops)        values near one of embedding, by <=>
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from phantomdb.query.catalog.objects import Index, IndexColumn, Table
+from phantomdb.query.indexes.method import Part
+from phantomdb.query.indexes.registry import method_named, method_of
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.rewrite import columns_of, walk
+
+BM25, TS_RANK = "<@>", "ts_rank"
+_STRUCTURES = ("bm25", "text", "vectors")  # in the order of preference
+
+
+class Searchable(NamedTuple):
+    """A part of an index. `expression` reads the stored `columns`, by their ids. `ranking` is BM25 for a text, TS_RANK
+    for a tsvector, or else the operator of a distance. `configuration` analyses the words; None: the session's."""
+
+    part: IndexColumn
+    expression: plan.Expression
+    columns: tuple[int, ...]
+    ranking: str
+    configuration: str | None = None
+
+    @property
+    def is_text(self) -> bool:
+        return self.ranking in (BM25, TS_RANK)
+
+
+def searchables(table: Table) -> list[Searchable]:
+    """Returns the indexed parts of a table that can be searched. Of several indexes on the same columns, one of all
+    rows is preferred, then BM25, then the oldest."""
+    if table.is_flexible:
+        return []
+    indexes = [index for index in table.indexes if index.structure in _STRUCTURES and index.serves_reads]
+    indexes.sort(key=lambda index: (index.predicate is not None, _STRUCTURES.index(index.structure), index.id))
+    found: dict[tuple[tuple[int, ...], bool], Searchable] = {}
+    for index in indexes:
+        if (method := method_of(index, table)) is method_named(index.structure):
+            for column, part in zip(index.columns, method.parts(index, table), strict=False):
+                if (item := _searchable(table, index, column, part)) is not None and item.columns:
+                    found.setdefault((item.columns, item.is_text), item)
+    return [found[key] for key in sorted(found)]
+
+
+def _searchable(table: Table, index: Index, column: IndexColumn, part: Part) -> Searchable | None:
+    expression, columns = part.expression, tuple(sorted(columns_of(part.expression)))
+    if index.structure == "bm25":
+        return Searchable(column, expression, columns, BM25, dict(index.options)["text_config"])
+    if index.structure == "vectors":
+        (operator,) = part.operator_class.ordering_operators
+        return Searchable(column, expression, columns, operator) if len(columns) == 1 else None
+    if part.type.name != "tsvector":
+        return None
+    return Searchable(column, expression, columns, TS_RANK, _configuration(table, expression))
+
+
+def _configuration(table: Table, vector: plan.Expression) -> str | None:
+    """The configuration that an expression or a generated column names, if it names exactly one."""
+    if isinstance(vector, plan.Column) and (generated := table.column_by_id(vector.id).generated) is not None:
+        vector = generated.bound
+    names = {part.value for part in walk(vector) if isinstance(part, plan.Literal) and part.type.name == "regconfig"}
+    return str(names.pop()) if len(names) == 1 else None

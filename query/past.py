@@ -1,0 +1,52 @@
+"""AS OF SYSTEM TIME: which timestamp a value names, and a transaction that reads it."""
+
+from __future__ import annotations
+
+import datetime
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core.storage.timestamps import timestamp_of
+from phantomdb.query.errors import InvalidParameterValue, QueryError
+from phantomdb.query.values import INTERVAL, TEXT, TIMESTAMPTZ, Interval, casts
+from phantomdb.query.values.numbers import capped_int
+
+if TYPE_CHECKING:
+    from phantomdb.core.storage.store import LocalStore
+
+
+def begin_at(store: LocalStore, timestamp: int) -> TransactionCore:
+    """A transaction for reading, which ends with its last reference."""
+    return TransactionCore(store.engine, False, timestamp, 1 << 20)
+
+
+def past_timestamp(value: object, now: datetime.datetime, store: LocalStore) -> int:
+    """Does timestamp_from() for a statement that is about to read. Raises ClockWasAhead if the time cannot be
+    trusted."""
+    timestamp = timestamp_from(value, now)
+    if not isinstance(value, int) and not (isinstance(value, str) and value.strip().isdecimal()):
+        store.check_timestamp(timestamp)
+    return timestamp
+
+
+def timestamp_from(value: object, now: datetime.datetime) -> int:
+    """Returns the commit timestamp for a value of AS OF SYSTEM TIME: a commit timestamp, a date and time, or a time ago
+    ('-10s', an interval)."""
+    if isinstance(value, str):
+        text = value.strip()
+        if text.isdecimal():
+            return timestamp_of(capped_int(text))
+        for type_ in (TIMESTAMPTZ, INTERVAL):
+            try:
+                value = casts.cast(text.lstrip("-") if type_ is INTERVAL else text, TEXT, type_, True)
+                break
+            except QueryError:
+                continue
+    if isinstance(value, Interval):
+        return timestamp_of(
+            now
+            - datetime.timedelta(days=abs(value.months) * 30 + abs(value.days), microseconds=abs(value.microseconds))
+        )
+    if isinstance(value, (int, datetime.datetime)) and not isinstance(value, bool):
+        return timestamp_of(value)
+    raise InvalidParameterValue("AS OF SYSTEM TIME takes a timestamp, a moment, or a time ago such as '-10s'")

@@ -1,0 +1,1 @@
+"""Small tools of the query layer that know no table: caches, cancellation, budgets, encodings."""

@@ -1,0 +1,44 @@
+"""The types of CREATE TYPE ... AS RANGE. Their Type carries the two catalog objects, from which all else follows."""
+
+from __future__ import annotations
+
+from phantomdb.core._ext.codec.objects import unchanged
+from phantomdb.query.catalog.system.oids import ARRAY, TYPE, oid
+from phantomdb.query.types import Cast, Context, Kind, Type, UserRange
+from phantomdb.query.types.keys import key_format
+from phantomdb.query.types.ranges.data_types import MultirangeType, RangeType, SpanType
+
+
+def types_of(of_range: UserRange, of_multirange: UserRange) -> tuple[Type, Type]:
+    """Returns the range type and the multirange type."""
+    pair = of_range, of_multirange
+    return Type(Kind.TEXT, name="range", user_ranges=pair), Type(Kind.TEXT, name="multirange", user_ranges=pair)
+
+
+class _UserType(SpanType):
+    def __init__(self, type_: Type) -> None:
+        self.range_type, self.multirange_type = types_of(*type_.user_ranges)
+        self._object = type_.user_ranges[type_ == self.multirange_type]
+        self.element_type = type_.user_ranges[0].subtype
+        self.key_version = f"1({key_format(self.element_type)})"
+        super().__init__(type_)
+
+    @property
+    def oids(self) -> tuple[int, int]:
+        return oid(self._object.id, TYPE), oid(self._object.id, ARRAY)
+
+    def __str__(self) -> str:
+        return self._object.name
+
+    def find_cast(self, source: Type) -> Cast | None:
+        if source.name == self.type.name:
+            return Cast(Context.IMPLICIT, unchanged) if source == self.type else None
+        return super().find_cast(source)
+
+
+class UserRangeType(_UserType, RangeType):
+    name = "range"
+
+
+class UserMultirangeType(_UserType, MultirangeType):
+    name = "multirange"
