@@ -118,11 +118,12 @@ cdef bint _is_installed = False
 # These modules take locks of all clients without `with`, or count what all clients use. An error out of nowhere could
 # leave a lock or a place taken for ever.
 cdef tuple _LOCKING = (
-    "logging", "threading", "importlib", "phantomdb.query.catalog.sequences", "phantomdb.query.executors.copies.reading",
-    "phantomdb.core.storage.background", "phantomdb.core.storage.locks", "phantomdb.query.support.interruptible",
-    "phantomdb.query.support.long_calls", "phantomdb.query.support.watchdog", "phantomdb.query.sessions",
-    "phantomdb.server.admission.quotas", "phantomdb.server.admission.turns", "phantomdb.server.interpreter",
-    "phantomdb.server.watched_files", "phantomdb.query.repetition", "phantomdb.query.support.cancellation",
+    "logging", "threading", "importlib", "phantomdb.query.catalog.sequences",
+    "phantomdb.query.executors.copies.reading", "phantomdb.core.storage.background", "phantomdb.core.storage.locks",
+    "phantomdb.query.support.interruptible", "phantomdb.query.support.long_calls", "phantomdb.query.support.watchdog",
+    "phantomdb.query.sessions", "phantomdb.server.admission.quotas", "phantomdb.server.admission.turns",
+    "phantomdb.server.interpreter", "phantomdb.server.watched_files", "phantomdb.query.repetition",
+    "phantomdb.query.support.cancellation",
 )
 
 
