@@ -2,7 +2,7 @@
 
     python -m asv_bench.report [--write] [SCRIPT ...]
 
---write puts them into the page, each with its commit and machine, and draws the README's chart again. If a script
+--write puts them into the page, each with its commit and machine, and draws its chart again. If a script
 fails, its table stays as it was, the others go on, and the exit status is 1.
 """
 

@@ -1,4 +1,4 @@
-"""The headline figures, which the README's chart shows, and the commands behind the tables of benchmarks.md.
+"""The headline figures, which the chart of benchmarks.md shows, and the commands behind its tables.
 
 Each figure is a ratio to a peer in the same run, so asv can follow it on a machine whose speed drifts.
 """

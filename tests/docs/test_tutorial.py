@@ -21,8 +21,8 @@ pytestmark = pytest.mark.slow
 PAGE = (ROOT / "docs" / "start" / "tutorial.md").read_text("utf-8")
 # HTTP, the node port and the peer port of each node; and the port of the web page.
 PORTS = [(8642, 8643, 8644), (8652, 8653, 8654), (8662, 8663, 8664), (8000,)]
-# The books whose buttons the tutorial has the reader click, before each listing of what the page shows.
-CLICKS = ["Kim", "Frankenstein"]
+# The products whose buttons the tutorial has the reader click, before each listing of what the page shows.
+CLICKS = ["jam", "tea"]
 
 
 def reserve_in_a_row(count: int, stack: ExitStack) -> range:
@@ -52,6 +52,9 @@ def run(terminal: Terminal, command: str, shown: str) -> str:
     if command.startswith("phantomdb cluster status"):  # the tutorial says to repeat it
         until(lambda: is_same_status(terminal.run(command), shown))
         return shown
+    if command.startswith("grep"):  # in the log of a server that starts or reloads meanwhile
+        until(lambda: is_as_shown(terminal.run(command), shown))
+        return shown
     printed = terminal.run(command, lines_min=len(shown.splitlines()) if " & " in command else 0)
     assert is_as_shown(printed, shown), f"$ {command}\n{printed}"
     return printed
@@ -79,6 +82,7 @@ def follow(page: str, terminal: Terminal, stack: ExitStack) -> int:
             click(browser, next(clicks), text)
             checked += 1
         elif language != "sh":  # the installation
+            terminal.folder = Path(terminal.run("pwd").strip())
             terminal.save(text)
     return checked
 
@@ -89,9 +93,19 @@ def stack() -> Iterator[ExitStack]:
         yield made
 
 
-def test_the_embedded_steps_print_what_is_shown(tmp_path: Path, stack: ExitStack) -> None:
+def on_free_ports(page: str, stack: ExitStack) -> str:
+    free = {
+        str(port): str(reserved)
+        for ports in PORTS
+        for port, reserved in zip(ports, reserve_in_a_row(len(ports), stack), strict=True)
+    }
+    return re.sub(r"\b8\d{3}\b", lambda port: free[port[0]], page)
+
+
+def test_the_steps_of_development_print_what_is_shown(tmp_path: Path, stack: ExitStack) -> None:
+    page = on_free_ports(PAGE[: PAGE.index("## 4. Serve it to a browser")], stack)
     terminal = stack.enter_context(closing(Terminal(tmp_path)))
-    assert follow(PAGE[: PAGE.index("## 4. Start a server")], terminal, stack) == 6
+    assert follow(page, terminal, stack) == page.count("\n$ ") > 10
 
 
 def test_the_embedded_steps_of_the_last_release_still_print_what_is_shown(tmp_path: Path, stack: ExitStack) -> None:
@@ -103,12 +117,7 @@ def test_the_embedded_steps_of_the_last_release_still_print_what_is_shown(tmp_pa
 
 @pytest.mark.long
 def test_all_steps_print_what_is_shown(tmp_path: Path, stack: ExitStack) -> None:
-    free = {
-        str(port): str(reserved)
-        for ports in PORTS
-        for port, reserved in zip(ports, reserve_in_a_row(len(ports), stack), strict=True)
-    }
-    page = re.sub(r"\b8\d{3}\b", lambda port: free[port[0]], PAGE)
+    page = on_free_ports(PAGE, stack)
     terminal = stack.enter_context(closing(Terminal(tmp_path)))
     assert follow(page, terminal, stack) == PAGE.count("\n$ ") + len(CLICKS)
 
