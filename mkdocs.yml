@@ -60,36 +60,35 @@ nav:
       - data/vectors.md
       - data/document-search.md
   - Guides:
-      - guides/clients.md
-      - guides/folder-url.md
+      - guides/app.md
+      - guides/dev.md
+      - guides/migrations.md
+      - guides/types.md
+      - guides/jobs.md
+      - guides/routes.md
       - guides/testing.md
-      - guides/copies.md
+      - examples/tracker/README.md
+      - guides/graphql-server.md
+      - guides/access.md
+      - examples/notes/README.md
+      - guides/clients.md
       - guides/web-apps.md
+      - guides/node.md
       - guides/subscriptions.md
       - guides/consumers.md
-      - guides/analytics.md
-      - guides/import-export.md
-      - guides/app.md
-      - guides/migrations.md
-      - guides/dev.md
-      - guides/jobs.md
-      - guides/types.md
-      - guides/routes.md
       - guides/python-in-sql.md
-      - guides/sqlalchemy.md
-      - guides/postgresql.md
-      - guides/mongodb.md
-      - guides/graphql-server.md
-      - guides/hasura.md
-      - guides/applications.md
-      - guides/spark.md
-      - guides/node.md
-      - guides/access.md
-      - guides/owners.md
-      - examples/notes/README.md
-      - examples/tracker/README.md
+      - guides/import-export.md
+      - guides/analytics.md
+      - guides/copies.md
       - guides/shell.md
       - guides/console.md
+      - guides/folder-url.md
+      - guides/postgresql.md
+      - guides/applications.md
+      - guides/sqlalchemy.md
+      - guides/mongodb.md
+      - guides/spark.md
+      - guides/hasura.md
   - Operations:
       - operations/checklist.md
       - operations/deployment.md
