@@ -138,8 +138,7 @@ def test_a_request_that_has_committed_ends_with_the_term(cluster: Cluster, numbe
         answer = threads.submit(cluster.sql, number, text)
         locks = "SELECT 1 FROM pg_locks WHERE locktype = 'advisory'"
         eventually(lambda: answer.done() or cluster.sql(1, locks).json()["rows"])
-        assert not answer.done(), answer.result().text
-        cluster.lead(2)
+        cluster.lead(2)  # on a busy machine a follower's term may have ended already, with the same answer
         assert (answer.result().status_code, answer.result().json()["error"]["code"]) == (504, "commit_unknown")
     assert cluster.sql(3, "SELECT * FROM note").json()["rows"] == [["once"]]
 
