@@ -35,7 +35,7 @@ from setuptools.command.build_ext import build_ext
 from setuptools.command.build_py import build_py
 
 # Through the links, as Python sees them.
-PACKAGES = "core", "query", "cluster", "protocol", "frontends/postgres", "frontends/sql"
+PACKAGES = "core", "query", "cluster", "protocol", "files", "frontends/graphql", "frontends/postgres", "frontends/sql"
 SOURCES = tuple(Path("phantomdb", package, "_ext") for package in PACKAGES)
 PROBES = "phantomdb.core._ext.storage.probes."  # for tests: left out of wheels
 SHARED = "phantomdb._cython"  # Cython's support code, once for all extensions

@@ -25,7 +25,7 @@ from phantomdb.query.errors import *
 _DOCUMENTS = "phantomdb.frontends.document.errors"
 _ELSEWHERE = {
     "EmbeddedOnly": "phantomdb.client.upkeep",
-    "FileGuess": "phantomdb.query.files.arguments",
+    "FileGuess": "phantomdb.files.arguments",
     "RequestError": "phantomdb.frontends.graphql.errors",
     "WrongServerKey": "phantomdb.protocol.curve",
     **dict.fromkeys(("BulkWriteError", "InvalidName", "InvalidOperation"), "pymongo.errors"),
@@ -39,10 +39,10 @@ if TYPE_CHECKING:
     from pymongo.errors import InvalidOperation as InvalidOperation
 
     from phantomdb.client.upkeep import EmbeddedOnly as EmbeddedOnly
+    from phantomdb.files.arguments import FileGuess as FileGuess
     from phantomdb.frontends.document.errors import *
     from phantomdb.frontends.graphql.errors import RequestError as RequestError
     from phantomdb.protocol.curve import WrongServerKey as WrongServerKey
-    from phantomdb.query.files.arguments import FileGuess as FileGuess
 else:  # a type checker that saw __getattr__ would accept any name
 
     def _is_error(value):

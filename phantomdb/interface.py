@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Protocol, TypeAlias, runtime_checkable
 if TYPE_CHECKING:
     from phantomdb.client.database import RemoteDatabase, RemoteTransaction
     from phantomdb.embedded.database import Database
+    from phantomdb.embedded.session_transactions import SessionTransaction
+    from phantomdb.embedded.sessions import ProgramSession
     from phantomdb.embedded.transactions import Transaction
-    from phantomdb.query.sessions.methods import ProgramSession
-    from phantomdb.query.sessions.program_transactions import SessionTransaction
 
     AnyTransaction: TypeAlias = Transaction | SessionTransaction | RemoteTransaction
     AnySession: TypeAlias = Database | RemoteDatabase | ProgramSession

@@ -15,8 +15,8 @@ import pytest
 import phantomdb
 from phantomdb.core.options import Options
 from phantomdb.core.options.arguments import OptionArguments
-from phantomdb.query.files.arguments import DialectArguments
-from phantomdb.query.files.detection.source import Dialect
+from phantomdb.files.arguments import DialectArguments
+from phantomdb.files.detection.source import Dialect
 
 ROOT = Path(__file__).resolve().parent.parent
 # A line that must be refused ends with the code of mypy's error.

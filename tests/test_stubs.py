@@ -18,13 +18,14 @@ import pytest
 pytestmark = pytest.mark.lint
 
 SOURCES = Path(__file__).resolve().parent.parent / "phantomdb"
+PACKAGES = "core", "query", "cluster", "protocol", "files", "frontends/graphql", "frontends/postgres", "frontends/sql"
 
 
 def names(pattern: str) -> list[str]:
     """Of the modules below each _ext, without "phantomdb."."""
     return sorted(
         ".".join(path.relative_to(SOURCES).with_suffix("").parts)
-        for package in ("core", "query", "cluster", "protocol", "frontends/postgres", "frontends/sql")
+        for package in PACKAGES
         for path in (SOURCES / package / "_ext").rglob(pattern)
     )
 

@@ -3,7 +3,7 @@
     query ($id: Int!, $name: String = "new")      Variables.read()     {"id": 7}  ->  {"id": 7, "name": "new"}
     insertItem(rows: {id: $id, name: $name})      arguments_reader()   the variables  ->  {"rows": [{"id": 7, ...}]}
 
-They become the shapes of query/_ext/wire/input_reader.pyx, which know only how to accept. For any other input
+They become the shapes of frontends/graphql/_ext/input_reader.pyx, which know only how to accept. For any other input
 graphql-core has the last word, so that the messages and the rare forms of input are graphql-core's.
 """
 
@@ -41,20 +41,7 @@ from graphql import (
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, RequestError
-from phantomdb.frontends.graphql.library import (
-    VariableValues,
-    coerce_input_literal,
-    default_of,
-    get_argument_values,
-    get_variable_values,
-    leaf_reader,
-    without_suggestions,
-)
-from phantomdb.frontends.graphql.planning.compiler import Arguments
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.floats import with_floats
-from phantomdb.query._ext.wire.input_reader import (
+from phantomdb.frontends.graphql._ext.input_reader import (
     ComputedLiteral,
     ConstantLiteral,
     InputShape,
@@ -69,6 +56,19 @@ from phantomdb.query._ext.wire.input_reader import (
     VariablesReader,
     evaluate,
 )
+from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, RequestError
+from phantomdb.frontends.graphql.library import (
+    VariableValues,
+    coerce_input_literal,
+    default_of,
+    get_argument_values,
+    get_variable_values,
+    leaf_reader,
+    without_suggestions,
+)
+from phantomdb.frontends.graphql.planning.compiler import Arguments
+from phantomdb.frontends.graphql.schema.base import SchemaBase
+from phantomdb.frontends.graphql.schema.floats import with_floats
 from phantomdb.query.values.parameters import own_value, own_values
 
 ERRORS_MAX = 10

@@ -46,12 +46,12 @@ from graphql import (
     visit,
 )
 
+from phantomdb.frontends.graphql._ext import graphql_text
 from phantomdb.frontends.graphql.errors import RequestError
 from phantomdb.frontends.graphql.operations import NODE_BYTES, Operation, operations_of
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 from phantomdb.frontends.graphql.validation import findings_in
-from phantomdb.query._ext.text import graphql_text
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import walk

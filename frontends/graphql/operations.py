@@ -27,6 +27,7 @@ from graphql import (
 from msgspec import Struct
 
 from phantomdb.core.errors import PhantomError
+from phantomdb.frontends.graphql._ext.input_reader import structure_of
 from phantomdb.frontends.graphql.brief import FIELDS_MAX
 from phantomdb.frontends.graphql.coercion import Variables, own_inputs, with_coerced
 from phantomdb.frontends.graphql.errors import (
@@ -46,7 +47,6 @@ from phantomdb.frontends.graphql.planning.slots import is_one_slot, with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.validation import Uses, fragments_of, validated
 from phantomdb.query._ext.rows.runs.statements import RunCounter
-from phantomdb.query._ext.wire.input_reader import structure_of
 from phantomdb.query._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.query.roles import Role
 from phantomdb.query.support.bounded import Bounded

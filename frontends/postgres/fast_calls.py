@@ -17,10 +17,10 @@ from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known, l
 from phantomdb.frontends.postgres.bookkeeping import Bookkeeping
 from phantomdb.frontends.postgres.messages import EMPTY_QUERY, INT32, UINT16, UINT32
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Definition, FinishedCursor, Moved, Portal, Prepared
+from phantomdb.frontends.sql._ext import sql_text
+from phantomdb.frontends.sql._ext.shapes import Shape
 from phantomdb.frontends.sql.statements import PreparedStatement, Shortcut, Statement, Statements
 from phantomdb.query._ext.rows.runs.statements import RunCounter
-from phantomdb.query._ext.text import sql_text
-from phantomdb.query._ext.text.shapes import Shape
 from phantomdb.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.query.result import Result
 from phantomdb.query.support.bounded import Bounded

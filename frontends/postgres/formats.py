@@ -1,6 +1,6 @@
 """How values travel: as text or in binary, as the client asks for each parameter and column.
 
-query/files/formats/fields.py has the conversion of each type.
+query/wire/fields.py has the conversion of each type.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ from phantomdb.query._ext.wire.field_reader import FieldReader, ValueReader
 from phantomdb.query._ext.wire.field_writer import WATCH_BYTE, WATCH_ESCAPES, FieldWriter, RowWriter
 from phantomdb.query.catalog.system.types import type_modifier
 from phantomdb.query.errors import InvalidParameterValue
-from phantomdb.query.files.formats.fields import reader_of, type_for, writer_of
-from phantomdb.query.files.nul_characters import may_hold_nul
 from phantomdb.query.plans.builder import type_of_value
 from phantomdb.query.support.encodings import encoded
 from phantomdb.query.types.containers import shown_oid, shown_type
 from phantomdb.query.values import Kind, Type
+from phantomdb.query.wire.fields import reader_of, type_for, writer_of
+from phantomdb.query.wire.nul_characters import may_hold_nul
 
 if TYPE_CHECKING:
     from phantomdb.query.sessions.session import Session

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 from phantomdb.frontends.postgres.messages import notice_response
 from phantomdb.frontends.sql.statements import Cursor
-from phantomdb.query.files.nul_characters import holds_nul, nul_error
 from phantomdb.query.notices import Notice
+from phantomdb.query.wire.nul_characters import holds_nul, nul_error
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.statements import Columns

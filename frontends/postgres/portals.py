@@ -37,10 +37,10 @@ from phantomdb.frontends.sql.statements import (
 )
 from phantomdb.query.catalog.system.types import TYPES
 from phantomdb.query.errors import CursorNotScrollable, QueryError
-from phantomdb.query.files.formats.fields import type_for
 from phantomdb.query.result import Result
 from phantomdb.query.types.containers import shown_oid
 from phantomdb.query.values import TEXT, Kind, Type
+from phantomdb.query.wire.fields import type_for
 
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres._ext.fast_queries import Known

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from phantomdb.frontends.sql import settings
+from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.frontends.sql._ext.passed_values import TypedValues
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -21,7 +22,6 @@ from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import parameter_types, used_values
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, query_of, with_condition
 from phantomdb.frontends.sql.utility import cursors
-from phantomdb.query._ext.text import sql_text
 from phantomdb.query.catalog.system.oids import oid
 from phantomdb.query.errors import (
     GroupingError,

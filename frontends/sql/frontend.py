@@ -17,6 +17,7 @@ from itertools import chain, product
 from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_simple, fast_key, parameter_values, passed_types
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import PLAIN, FastKey, Parameters, parameter_types, representative
@@ -35,7 +36,6 @@ from phantomdb.frontends.sql.syntax.lifting import (
 )
 from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS, row_text
 from phantomdb.query._ext.rows.runs.statements import KnownTexts
-from phantomdb.query._ext.text import sql_text
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import (
     CharacterNotInRepertoire,
@@ -299,7 +299,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
         if (given := with_frames(text, parameters)) is None:
             return None
-        from phantomdb.query.files.queried import repeatable
+        from phantomdb.query.loading.queried import repeatable
 
         text, parameters, frames = given
         frames = {path: repeatable(frame) for path, frame in frames.items()}

@@ -14,10 +14,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.frontends.sql.binding.datatypes import type_named, type_of
 from phantomdb.frontends.sql.syntax.lifting import Liftable
 from phantomdb.frontends.sql.syntax.parse import Statement, change_in, names_of, nodes_in
-from phantomdb.query._ext.text import sql_text
 from phantomdb.query.catalog.objects import Function, Index, Schema, Table, View
 from phantomdb.query.errors import QueryError
 from phantomdb.query.plans import plan

@@ -17,13 +17,13 @@ from functools import partial
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, NamedTuple
 
+from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.frontends.sql._ext.passed_values import passed_types
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
-from phantomdb.query._ext.text import sql_text
 from phantomdb.query.errors import QueryError
 from phantomdb.query.fast.brevity import is_brief_setting
 from phantomdb.query.planning.routes import FunctionBodies, HashedColumn, Route, hash_slot_function, route_of

@@ -36,10 +36,10 @@ from phantomdb.query.values.outputs import Form, python_rows, stored_rows
 
 if TYPE_CHECKING:
     from phantomdb.embedded.database import Database
+    from phantomdb.embedded.sessions import ProgramSession
     from phantomdb.query.consumers.batches import ConsumerBatch
     from phantomdb.query.consumers.stream import ConsumerStream
     from phantomdb.query.result import Result
-    from phantomdb.query.sessions.methods import ProgramSession
 
 PARK = """INSERT INTO job.queue (name, arguments, run_at, row_key, row_values)
     VALUES (?, ?::text::json, coalesce(?, now()), ?, ?) RETURNING id"""

@@ -398,9 +398,9 @@ def import_(
     """
     from phantomdb.cli import transfer
     from phantomdb.core.errors import InvalidArgument
-    from phantomdb.query.files.detection.source import Dialect
-    from phantomdb.query.files.importing import Import
-    from phantomdb.query.files.names import Name
+    from phantomdb.files.detection.source import Dialect
+    from phantomdb.files.importing import Import
+    from phantomdb.query.loading.names import Name
 
     modes = [name for name, chosen in (("create", create), ("append", append), ("replace", replace)) if chosen]
     if len(modes) > 1:

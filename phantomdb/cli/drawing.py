@@ -154,8 +154,8 @@ def markdown(result: Rows) -> str:
 
 
 def _file(kind: str, result: Rows) -> str:
-    from phantomdb.query.files.export import write
-    from phantomdb.query.files.files import FileFormat
+    from phantomdb.files.export import write
+    from phantomdb.files.files import FileFormat
     from phantomdb.query.result import result_of
 
     file = io.BytesIO()

@@ -84,7 +84,7 @@ class Shell(ShellState):
         """Run the lines of a file."""
         if self.include_depth >= INCLUDES_MAX:
             raise CommandError(f"\\i: more than {INCLUDES_MAX} nested files")
-        from phantomdb.query.files.scripts import opened_script
+        from phantomdb.files.scripts import opened_script
 
         before = self.scanner, self.data, self.is_script, self._open_dumps
         self.scanner, self.data, self.is_script, self._open_dumps = StatementScanner(), None, True, 0
@@ -129,8 +129,8 @@ def run_shell(
 
 def piped_lines() -> Iterator[str]:
     """Standard input as it arrives, whatever the locale. Raises CharacterNotInRepertoire if it is not UTF-8."""
-    from phantomdb.query.files.decoding import decoded
-    from phantomdb.query.files.scripts import option_of_script
+    from phantomdb.files.decoding import decoded
+    from phantomdb.files.scripts import option_of_script
 
     return decoded(sys.stdin.buffer, "utf-8", option_of_script)
 

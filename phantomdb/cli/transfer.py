@@ -22,10 +22,10 @@ from phantomdb.cli.exit_status import EXIT_FAILED, fail
 from phantomdb.cli.output import print_table, row_progress
 from phantomdb.cli.targets import opened
 from phantomdb.core.errors import InvalidArgument, PhantomError
-from phantomdb.query.files.export import PACKED, appearing, packing, write_named
-from phantomdb.query.files.files import FileFormat
-from phantomdb.query.files.importing import FILLING_MODES, Import, Importer, rows_text
-from phantomdb.query.files.names import Name
+from phantomdb.files.export import PACKED, appearing, packing, write_named
+from phantomdb.files.files import FileFormat
+from phantomdb.files.importing import FILLING_MODES, Import, Importer, rows_text
+from phantomdb.query.loading.names import Name
 
 if TYPE_CHECKING:
     from phantomdb.client.database import RemoteDatabase
@@ -58,7 +58,7 @@ def format_of(
     encoding: str = "utf-8",
 ) -> FileFormat:
     """The file's format, from the options or else from its extension. Raises InvalidArgument."""
-    from phantomdb.query.files.files import encoding_named
+    from phantomdb.files.files import encoding_named
 
     packed = Path(path).suffix.lower() in PACKED
     suffix = Path(Path(path).stem if packed else path).suffix.lower()
@@ -108,7 +108,7 @@ def pace(rows: int, size_bytes: int, seconds: float) -> str:
 
 def table_name(path: str) -> str:
     """A table name from a file name: my flights-2013.csv.gz becomes my_flights_2013."""
-    from phantomdb.query.files.detection.recognition import COMPRESSED
+    from phantomdb.files.detection.recognition import COMPRESSED
 
     stem = Path(path).stem if Path(path).suffix.lower() in COMPRESSED else path
     return re.sub(r"\W+", "_", Path(stem).stem.lower()).strip("_") or "imported"
@@ -124,8 +124,8 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
         return
     import typer
 
-    from phantomdb.query.files.detection.recognition import kind_of
-    from phantomdb.query.files.files import opened as opened_file
+    from phantomdb.files.detection.recognition import kind_of
+    from phantomdb.files.files import opened as opened_file
 
     if Path(target).is_file() and not Path(job.path).is_file() and job.path != "-":
         raise InvalidArgument(f"{target} is a file, and the database comes first: phantomdb import {job.path} {target}")
@@ -185,7 +185,7 @@ def _import_tables(target: str, job: Import, tables: list[str]) -> None:
 
 def _tables_of(job: Import) -> list[str]:
     """The tables to import from a SQLite database, each under its own name; empty for other files."""
-    from phantomdb.query.files.sqlite import tables as sqlite_files
+    from phantomdb.files.sqlite import tables as sqlite_files
 
     with open(job.path, "rb") as file:
         if file.read(len(sqlite_files.MAGIC)) != sqlite_files.MAGIC:
@@ -203,9 +203,9 @@ def _target(target: str, job: Import) -> str:
 def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import, *, is_named: bool) -> int:
     """Run a SQL script, such as pg_dump writes; return the exit status."""
     from phantomdb.cli.shell import Shell, read_all
-    from phantomdb.query.files.arguments import check_options
-    from phantomdb.query.files.detection.source import option_of_command
-    from phantomdb.query.files.scripts import opened_script
+    from phantomdb.files.arguments import check_options
+    from phantomdb.files.detection.source import option_of_command
+    from phantomdb.files.scripts import opened_script
 
     check_options("sql", asdict(job.form), option_of_command)
     if is_named or job.mode or job.columns or job.types or job.primary_key or job.batch_rows:
@@ -232,8 +232,8 @@ def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import, *, is_name
 
 
 def _spooled(path: str) -> AbstractContextManager[str]:
-    from phantomdb.query.files.files import opened as opened_file
-    from phantomdb.query.files.files import spooled
+    from phantomdb.files.files import opened as opened_file
+    from phantomdb.files.files import spooled
 
     if path == "-":
         return spooled(sys.stdin.buffer)

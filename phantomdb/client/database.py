@@ -29,10 +29,10 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, finished
 from phantomdb.core.support.generators import generator_of_block
 from phantomdb.embedded.database import Database
+from phantomdb.embedded.methods import ChangeMethods
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
 from phantomdb.query.consumers.batches import ConsumerBatch
-from phantomdb.query.methods import ChangeMethods
 from phantomdb.query.result import Result
 from phantomdb.query.support.savepoints import SavepointGuard
 from phantomdb.query.support.signatures import like

@@ -19,14 +19,14 @@ from msgspec.structs import asdict
 from phantomdb.client.connection import Connection
 from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core.errors import CorruptionError
+from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.protocol.answers import Copied, Done, Imported, Message, Rows, Written
 from phantomdb.protocol.errors import AnswerLost, CallTooLarge, ConnectionLost, FileLost
 from phantomdb.protocol.values import packed
-from phantomdb.query._ext.text import sql_text
 
 if TYPE_CHECKING:
-    from phantomdb.query.files import importing
-    from phantomdb.query.files.files import FileFormat
+    from phantomdb.files import importing
+    from phantomdb.files.files import FileFormat
     from phantomdb.query.values.parameters import Parameters
 
 T = TypeVar("T")
@@ -105,8 +105,8 @@ def _copy_of(text: str, parameters: Parameters) -> Copy | None:
 
 async def _run_copy(connection: Connection, copy: Copy) -> int:
     """Returns the number of rows. Raises the errors of COPY."""
+    from phantomdb.files.export import appearing
     from phantomdb.frontends.sql.utility.copy import check_file
-    from phantomdb.query.files.export import appearing
 
     file = os.fspath(copy.file) if isinstance(copy.file, os.PathLike) else copy.file
     if not isinstance(file, str):
@@ -170,7 +170,7 @@ async def _run_script(
 
 
 async def _fetch_written(connection: Connection, paths: list[str]) -> None:
-    from phantomdb.query.files.export import appearing
+    from phantomdb.files.export import appearing
 
     written = Written.of(await connection.call("written"))
     for path, size in written.sizes:
@@ -225,7 +225,7 @@ def _is_seekable(file: IO[bytes]) -> bool:
 
 
 def _opened(file: File) -> AbstractContextManager[IO[bytes]]:
-    from phantomdb.query.files.files import opened
+    from phantomdb.files.files import opened
 
     return opened(file) if isinstance(file, str) else nullcontext(file)
 
@@ -281,7 +281,7 @@ async def import_(
     connection: Connection, file: IO[bytes], job: importing.Import, report: Report | None = None
 ) -> importing.Done:
     """Like `phantomdb import`; sets job.name to the table's actual name."""
-    from phantomdb.query.files import importing
+    from phantomdb.files import importing
 
     started = time.perf_counter()
     dialect = {name: value for name, value in asdict(job.form).items() if value is not None}  # as older servers take it

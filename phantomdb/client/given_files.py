@@ -45,7 +45,7 @@ async def query(connection: Connection, text: str, parameters: Parameters) -> Ro
 def _arrow_stream(data: object) -> io.BytesIO:
     import pyarrow as pa
 
-    from phantomdb.query.files.queried import arrow_table
+    from phantomdb.query.loading.queried import arrow_table
 
     table, file = arrow_table(data), io.BytesIO()
     with pa.ipc.new_stream(file, table.schema) as writer:

@@ -13,7 +13,7 @@ from phantomdb.client.upkeep import value_of
 from phantomdb.protocol.errors import AnswerLost
 
 if TYPE_CHECKING:
-    from phantomdb.query.files.arguments import DialectArguments
+    from phantomdb.files.arguments import DialectArguments
 
 IN_MEMORY_BYTES = 64 << 20  # of the encoded data; more waits in a temporary file
 ONE_CALL_BYTES = 1 << 16  # more is uploaded in pieces
@@ -32,16 +32,16 @@ async def load(
     **dialect: Unpack[DialectArguments],
 ) -> int:
     if isinstance(data, str | os.PathLike):
-        from phantomdb.query.files.files import opened
-        from phantomdb.query.files.importing import load_job, loaded_rows
+        from phantomdb.files.files import opened
+        from phantomdb.files.importing import load_job, loaded_rows
 
         with opened(os.fspath(data)) as source:
             job = load_job(table, os.fspath(data), columns, schema or "", create, dialect)
             return loaded_rows(await files.import_(connection, source, job))
     import tempfile
 
-    from phantomdb.query.files.arguments import check_load
-    from phantomdb.query.files.formats.frames import reader_of
+    from phantomdb.files.arguments import check_load
+    from phantomdb.query.loading.frames import reader_of
 
     check_load(columns, dialect, is_file=False)
     reader = await connection.driver.slowly(reader_of, data)

@@ -17,11 +17,11 @@ from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, TransactionKeyValue, run
 from phantomdb.core.support.blocks import enclosing
 from phantomdb.core.support.resource import Resource
+from phantomdb.embedded.methods import SessionMethods
 from phantomdb.embedded.thread_sessions import Sessions, ThreadSession
 from phantomdb.embedded.transactions import Transaction
 from phantomdb.query.catalog.keys import CATALOG_PREFIX
 from phantomdb.query.catalog.upkeep import NO_UPKEEP
-from phantomdb.query.methods import SessionMethods
 from phantomdb.query.roles import OWNER, AnyRole, Role, claims_text, role_named
 from phantomdb.query.support.hints import DATABASE, KEY_VALUE, hide, lead, missing
 from phantomdb.query.support.thread_locals import inherited_local
@@ -33,11 +33,11 @@ if TYPE_CHECKING:
     from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.embedded.instance import Use
+    from phantomdb.embedded.session_transactions import SessionKeyValue
+    from phantomdb.embedded.sessions import ProgramSession
     from phantomdb.query.engine import QueryEngine
     from phantomdb.query.plugins.responses import GraphqlResponse
     from phantomdb.query.result import Result
-    from phantomdb.query.sessions.methods import ProgramSession
-    from phantomdb.query.sessions.program_transactions import SessionKeyValue
     from phantomdb.query.sessions.session import Session
 
 T = TypeVar("T")
@@ -57,7 +57,7 @@ class KeyValue(Resource, KeySpace):
             return transaction.kv
         if (session := thread.session_for_keys()) is None:
             return None
-        from phantomdb.query.sessions import program_transactions
+        from phantomdb.embedded import session_transactions as program_transactions
 
         return program_transactions.SessionKeyValue(session.for_call)
 
@@ -180,7 +180,7 @@ class Database(Resource, SessionMethods):
         """A new session on the database `name`, by default this one, with the rights of `role`, by default the admin's
         (docs/guides/access.md). Policies read `claims`, a mapping or its JSON, as the setting request.jwt.claims.
         `user` is what current_user returns; by default that is the role, if it is one of CREATE ROLE."""
-        from phantomdb.query.sessions import methods
+        from phantomdb.embedded import sessions as methods
 
         role = role_named(role)
         user = user if user is not None else role if isinstance(role, str) else OWNER
@@ -226,7 +226,7 @@ class Database(Resource, SessionMethods):
     def register(self, name: str, data: object) -> None:
         """Lets the admin's SQL read a data frame, or Arrow data, under `name`, until unregister() or close(). Nothing
         is stored, and a table of that name comes first. Raises DatatypeMismatch."""
-        from phantomdb.query.files.queried import repeatable
+        from phantomdb.query.loading.queried import repeatable
 
         self.queries.frames[name] = repeatable(data)
 

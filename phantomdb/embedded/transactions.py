@@ -19,8 +19,8 @@ from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 from phantomdb.core.support.blocks import KEYS_IN_SESSION, Block
 from phantomdb.core.support.generators import generator_of_block
+from phantomdb.embedded.methods import TransactionMethods
 from phantomdb.embedded.thread_sessions import ThreadSession, bequest_of
-from phantomdb.query.methods import TransactionMethods
 from phantomdb.query.roles import Role
 from phantomdb.query.support.hints import hide
 from phantomdb.query.support.savepoints import SavepointGuard

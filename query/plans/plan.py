@@ -348,8 +348,8 @@ class VirtualTable(Node, frozen=True):
 
 
 class FrameScan(VirtualTable, frozen=True):
-    """The rows of a data frame or file. `frame`: a weak reference to a Frame (query/files/queried.py), so that a cached
-    plan does not keep the data."""
+    """The rows of a data frame or file. `frame`: a weak reference to a Frame (query/loading/queried.py), so that a
+    cached plan does not keep the data."""
 
     frame: object
 

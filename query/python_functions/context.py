@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar, cast
 import msgspec
 
 from phantomdb.core.errors import InvalidArgument, TransactionClosed
+from phantomdb.embedded.methods import QueryMethods
+from phantomdb.embedded.session_transactions import ContextKeyValue
 from phantomdb.query.errors import NoDataFound, ReadOnlyTransaction, TooManyRows
-from phantomdb.query.methods import QueryMethods
 from phantomdb.query.python_functions.results import is_lazy, require_finished
 from phantomdb.query.result.objects import require_distinct
 from phantomdb.query.roles import CLAIMS
 from phantomdb.query.sessions.implicit import run_implicit
-from phantomdb.query.sessions.program_transactions import ContextKeyValue
 from phantomdb.query.support.savepoints import SavepointGuard
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.text import sql_text
+from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.query.activity.places import calling_place
 from phantomdb.query.errors import QueryError
 from phantomdb.query.python_functions.context import Context, Parameters

@@ -185,7 +185,7 @@ def row_reader(name: str, columns: Sequence[tuple[str, Type]]) -> Callable[[obje
         if not is_table(item):
             yield row(item)
             return
-        from phantomdb.query.files.formats.frames import reader_of
+        from phantomdb.query.loading.frames import reader_of
 
         for batch in reader_of(item):
             for fields in batch.to_pylist():

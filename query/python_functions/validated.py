@@ -84,7 +84,7 @@ class Validated:
         for item in [returned] if is_table(returned) else returned:
             rows = [item]
             if is_table(item):
-                from phantomdb.query.files.formats.frames import reader_of
+                from phantomdb.query.loading.frames import reader_of
 
                 rows = [row for batch in reader_of(item) for row in batch.to_pylist()]
             for row in rows:

@@ -22,8 +22,8 @@ import pytest
 import phantomdb
 from phantomdb import cli
 from phantomdb.cli.targets import opened
-from phantomdb.query.files.detection.discovery import discover
-from phantomdb.query.files.values import Batch
+from phantomdb.files.detection.discovery import discover
+from phantomdb.query.loading.values import Batch
 from phantomdb.query.values import Interval
 from tests.support.paths import environment
 from tests.support.server.served import shared_database

@@ -21,6 +21,7 @@ from phantomdb.client.streams import RemoteChangeStream, RemoteSubscription
 from phantomdb.core._ext.storage.keyspace import Snapshot
 from phantomdb.core.storage.transactions import TransactionKeyValue
 from phantomdb.embedded.database import Database, KeyValue
+from phantomdb.embedded.sessions import ProgramSession
 from phantomdb.embedded.transactions import Transaction
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import Cursor
@@ -29,7 +30,6 @@ from phantomdb.frontends.document.watching import ChangeStream
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.query.live.hub import ChangeStream as RowStream
 from phantomdb.query.live.queries import LiveQuery
-from phantomdb.query.sessions.methods import ProgramSession
 from phantomdb.query.support.hints import Elsewhere
 
 pytestmark = pytest.mark.variants("no-shortcuts")

@@ -25,7 +25,7 @@ import pytest
 
 import phantomdb
 from phantomdb import errors
-from phantomdb.query.files.loading.load import FEW_ROWS
+from phantomdb.query.loading.load import FEW_ROWS
 
 pytestmark = pytest.mark.slow
 

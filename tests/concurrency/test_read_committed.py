@@ -16,7 +16,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.dbapi.errors import sqlstate_of
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query import errors as e
-from phantomdb.query.files.loading import load as loading
+from phantomdb.query.loading import load as loading
 from tests.support.blocks import outside
 from tests.support.waiting import granting_table, lock_waiters, until
 

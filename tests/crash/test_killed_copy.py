@@ -17,7 +17,7 @@ ROWS = 60_000
 # The server kills itself when a function is entered or left for the n-th time since the rows have arrived.
 TRAP = """
 import os, pkgutil, signal
-from phantomdb.query.files.loading import load
+from phantomdb.query.loading import load
 from phantomdb.core.options import Options
 load.SORT_BYTES = Options.transaction_bytes = 1 << 19  # so that both ways spill
 path, _, name = {function!r}.rpartition(".")
@@ -50,13 +50,13 @@ def copy(folder):
 @pytest.mark.parametrize(
     ("setup", "obstacle", "function", "step", "count"),
     [
-        pytest.param(NEW, "", "query.files.loading.load._Ingest.pairs", 1, 0, id="sorted"),
-        pytest.param(NEW, "", "query.files.loading.load._Ingest.check", 2, 0, id="tables written"),
-        pytest.param(NEW, "", "query.files.loading.load._Ingest.run", 2, ROWS, id="tables installed"),
+        pytest.param(NEW, "", "query.loading.load._Ingest.pairs", 1, 0, id="sorted"),
+        pytest.param(NEW, "", "query.loading.load._Ingest.check", 2, 0, id="tables written"),
+        pytest.param(NEW, "", "query.loading.load._Ingest.run", 2, ROWS, id="tables installed"),
         pytest.param(NEW, LOCK, "core.storage.locks.holder.LockHolder.wait_for_end", 1, 0, id="waiting for the table"),
         pytest.param(OLD, DELETE, "core.storage.locks.holder.LockHolder.wait_for_end", 1, 0, id="waiting for a key"),
-        pytest.param(OLD, DELETE, "query.files.loading.load._insert", 3, 0, id="repeated"),
-        pytest.param(OLD, DELETE, "query.files.loading.load._commit", 2, ROWS, id="repeated and committed"),
+        pytest.param(OLD, DELETE, "query.loading.load._insert", 3, 0, id="repeated"),
+        pytest.param(OLD, DELETE, "query.loading.load._commit", 2, ROWS, id="repeated and committed"),
     ],
 )
 def test_a_killed_copy_leaves_all_rows_or_none(tmp_path, monkeypatch, setup, obstacle, function, step, count):

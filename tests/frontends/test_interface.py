@@ -15,8 +15,8 @@ from tests.support.paths import ROOT
 # db.sql(), db.graphql() and db.collection() are a program's way to name a frontend.
 METHODS_OF_PROGRAMS = {
     "phantomdb/embedded/database.py",
-    "query/methods.py",
-    "query/sessions/methods.py",
+    "phantomdb/embedded/methods.py",
+    "phantomdb/embedded/sessions.py",
     "phantomdb/embedded/thread_sessions.py",
 }
 

@@ -22,7 +22,10 @@ from tests.support.paths import ROOT
 
 GENERATED, BUILD = ROOT / "build/release/cython/phantomdb", ROOT / "build/fuzz"
 PARSERS = {
-    "query/_ext/text": "containers csv_records graphql_text hstore_text json_fractions json_parsing json_text sql_text",
+    "query/_ext/text": "containers hstore_text json_fractions json_parsing json_text",
+    "files/_ext": "csv_records",
+    "frontends/graphql/_ext": "graphql_text",
+    "frontends/sql/_ext": "sql_text",
     "query/_ext/text_search": "analyzer parser ranks tsquery tsvector word_cache",
     "query/_ext/values": "document scalars usual_ranges",
     "query/_ext/wire": "field_reader",

@@ -2,7 +2,7 @@
 cimport cython
 
 from phantomdb.query._ext.rows.result_fields cimport ResultFields
-from phantomdb.query._ext.text.shapes cimport Shape
+from phantomdb.frontends.sql._ext.shapes cimport Shape
 from phantomdb.query._ext.wire.field_reader cimport ValueReader
 from phantomdb.query._ext.wire.field_writer cimport RowWriter
 

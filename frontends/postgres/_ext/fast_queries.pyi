@@ -4,8 +4,8 @@ from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
 
 from phantomdb.frontends.postgres.portals import Portal
+from phantomdb.frontends.sql._ext.shapes import Shape
 from phantomdb.frontends.sql.statements import Statements
-from phantomdb.query._ext.text.shapes import Shape
 from phantomdb.query._ext.wire.field_reader import ValueReader
 from phantomdb.query._ext.wire.field_writer import RowWriter
 from phantomdb.query.result import Result

@@ -1,1 +1,1 @@
-"""Compiled parts of the interpreter of routines (frontends/sql/routines/)."""
+"""Compiled parts of the SQL frontend: its lexer, the calls of its parser, and the interpreter of routines."""

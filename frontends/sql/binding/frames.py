@@ -10,14 +10,14 @@ import weakref
 from collections.abc import Sequence
 from typing import IO, TYPE_CHECKING, Any
 
+from phantomdb.files.detection.source import Dialect
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder, BaseQueryBinder, Running
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.given_files import FRAME_PATH, READERS, client_files, is_frame
 from phantomdb.frontends.sql.syntax.parse import location_of
 from phantomdb.query._ext.rows.row_expressions import EvaluationContext
 from phantomdb.query.errors import FeatureNotSupported, InvalidParameterValue, UndefinedFunction
-from phantomdb.query.files.detection.source import Dialect
-from phantomdb.query.files.queried import Frame, file_frame, frame_of
+from phantomdb.query.loading.queried import Frame, file_frame, frame_of
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.evaluate import compile_expression
 from phantomdb.query.plans.facts import ROUTINE, SUBQUERY, facts

@@ -13,7 +13,7 @@ from phantomdb.query.catalog.partitions.routing import Router
 from phantomdb.query.catalog.partitions.tree import descendants, partitioning_of, root_of
 from phantomdb.query.catalog.system.oids import oid
 from phantomdb.query.errors import CheckViolation, FeatureNotSupported
-from phantomdb.query.files.values import Batch, RowInErrors
+from phantomdb.query.loading.values import Batch, RowInErrors
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.evaluate import compile_expression
 from phantomdb.query.plans.facts import facts

@@ -10,10 +10,10 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.frontends.sql.binding.scope import Variables
 from phantomdb.frontends.sql.routines.parse import Body, parse_body
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement
-from phantomdb.query._ext.text import sql_text
 from phantomdb.query.errors import QueryError, UndefinedParameter
 
 if TYPE_CHECKING:

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.support.work_limit import require_thread
 from phantomdb.frontends.sql._ext.embedded_runs import ExpressionRuns, PlanFields, StatementRuns
+from phantomdb.frontends.sql._ext.routine_values import IS_NULL, WHOLE, Arguments
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -31,7 +32,6 @@ from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.routines.parse import CONFLICTS
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of
 from phantomdb.query import context
-from phantomdb.query._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
 from phantomdb.query._ext.rows.row_expressions import ColumnValue, EvaluationContext, RowExpression, RowFunction
 from phantomdb.query._ext.values.field_path import FieldMismatch
 from phantomdb.query.catalog.catalog import Catalog

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 # The checks of domains are compiled into plans, which keep nothing of them but these texts.
 _OF_DOMAIN = re.compile(r"value for domain (.+?) violates check constraint |domain (.+) does not allow null values")
-_OF_ROW = re.compile(r"(?:line|row) (\d+): ")  # as all readers and loaders of query/files begin their messages
+_OF_ROW = re.compile(r"(?:line|row) (\d+): ")  # as all readers and loaders of phantomdb/files begin their messages
 
 
 class Call(NamedTuple):

@@ -15,10 +15,10 @@ from collections.abc import Collection, Mapping
 from itertools import pairwise
 from typing import TYPE_CHECKING, NamedTuple
 
+from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.syntax.extensions import MARK, end_of_timestamp, is_commented_gap
 from phantomdb.frontends.sql.syntax.parse import parsed
-from phantomdb.query._ext.text import sql_text
 from phantomdb.query.errors import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedObject
 
 if TYPE_CHECKING:

@@ -22,11 +22,11 @@ from typing import TYPE_CHECKING, Literal, TypeGuard, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.frontends.sql._ext import parse_trees, sql_text
+from phantomdb.frontends.sql._ext.deep_calls import call_on_stack, may_call_here
 from phantomdb.frontends.sql.syntax import long_sums
 from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
 from phantomdb.frontends.sql.syntax.hints import instead
-from phantomdb.query._ext.text import parse_trees, sql_text
-from phantomdb.query._ext.text.deep_calls import call_on_stack, may_call_here
 from phantomdb.query.errors import (
     CharacterNotInRepertoire,
     FeatureNotSupported,

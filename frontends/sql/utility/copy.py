@@ -20,6 +20,11 @@ from typing import IO, TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from phantomdb.files.arguments import option_of_copy
+from phantomdb.files.decoding import advice, in_utf8, require_text
+from phantomdb.files.export import appearing, export, write
+from phantomdb.files.files import FileFormat, encoding_named, nesting_checked, rereadable
+from phantomdb.files.formats.batches import batches_of
 from phantomdb.frontends.sql.binding.names import table_of
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.given_files import client_files, not_sent, paths_read_by
@@ -40,24 +45,19 @@ from phantomdb.query.errors import (
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.query.files.arguments import option_of_copy
-from phantomdb.query.files.decoding import advice, in_utf8, require_text
-from phantomdb.query.files.export import appearing, export, write
-from phantomdb.query.files.files import FileFormat, encoding_named, nesting_checked, rereadable
-from phantomdb.query.files.formats.batches import batches_of
-from phantomdb.query.files.loading.load import load_batches
-from phantomdb.query.files.loading.replay import Rereading
+from phantomdb.query.loading.load import load_batches
+from phantomdb.query.loading.replay import Rereading
 from phantomdb.query.result import Result
 from phantomdb.query.roles import Role
 from phantomdb.query.values.numbers import capped_int
 
 if TYPE_CHECKING:
+    from phantomdb.files.detection.source import Dialect
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.frontends.sql.parameters import Parameters
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
     from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.files.detection.source import Dialect
-    from phantomdb.query.files.values import Batch
+    from phantomdb.query.loading.values import Batch
     from phantomdb.query.values import Type
 
 _KINDS = {
@@ -111,7 +111,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
         with _readable(file, file_format, sql.session.engine.store.options.temporary_folder) as path:
             return _load(sql, statement, table, columns, path, file_format)
     if table is not None and table.is_flexible and file_format.kind == "jsonl" and not columns:
-        from phantomdb.query.files.documents import export_documents
+        from phantomdb.query.loading.documents import export_documents
 
         with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
             return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
@@ -263,7 +263,7 @@ def check_file(file: object) -> None:
 def _dialect_of(nodes: list[pg.Node]) -> Dialect | None:
     """Returns what the options say of a file whose format is detected (FORMAT auto and excel). Returns None if they
     define the format."""
-    from phantomdb.query.files.detection.source import Dialect
+    from phantomdb.files.detection.source import Dialect
 
     kind = next(
         (
@@ -300,7 +300,7 @@ def _load(
     detected = _dialect_of(node.get("options", []))
     named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
     if table.is_flexible and file_format.kind == "jsonl":
-        from phantomdb.query.files.detection.source import Dialect
+        from phantomdb.files.detection.source import Dialect
 
         detected = Dialect("jsonl")
     if detected is not None:
@@ -309,8 +309,8 @@ def _load(
                 "COPY ... WHERE into a collection, and COPY with a format that is detected with "
                 "WHERE or into a partition or view"
             )
-        from phantomdb.query.files.importing import Import, Importer, Quiet
-        from phantomdb.query.files.names import Name
+        from phantomdb.files.importing import Import, Importer, Quiet
+        from phantomdb.query.loading.names import Name
 
         schema = sql.session.catalog.schema_by_id(table.schema)
         job = Import(path, detected, Name(schema.name, table.name), "append", columns, caller="copy")
@@ -326,7 +326,7 @@ def _load(
 
     def read() -> tuple[Sequence[str], Iterator[Batch]]:
         if file_format.kind == "binary":
-            from phantomdb.query.files.formats.binary import batches as binary_batches
+            from phantomdb.files.formats.binary import batches as binary_batches
 
             names: Sequence[str] = wanted
             batches = binary_batches(path, names, _types(table, names), file_format.encoding)

@@ -13,16 +13,16 @@ from queue import SimpleQueue
 from typing import TYPE_CHECKING, Concatenate, ParamSpec, Self, TypeVar
 
 from phantomdb.core.errors import TransactionClosed
+from phantomdb.embedded.methods import QueryMethods
 from phantomdb.query.errors import InvalidTransactionState
-from phantomdb.query.methods import QueryMethods
 from phantomdb.query.support.signatures import like
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import Isolation
+    from phantomdb.embedded.sessions import ProgramSession
     from phantomdb.query.plugins.responses import GraphqlResponse
     from phantomdb.query.python_functions.context import Parameters
     from phantomdb.query.result import Result
-    from phantomdb.query.sessions.methods import ProgramSession
 
 P = ParamSpec("P")
 T = TypeVar("T")

@@ -31,7 +31,7 @@ from phantomdb.query.planning.dependencies import Dependency
 
 if TYPE_CHECKING:
     from phantomdb.embedded.database import Database
-    from phantomdb.query.sessions.methods import ProgramSession
+    from phantomdb.embedded.sessions import ProgramSession
     from phantomdb.server.apps import CatchUp
 
 PREFETCH_MAX = 1000  # rows of a look, beyond the concurrency

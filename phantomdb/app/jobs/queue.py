@@ -22,8 +22,8 @@ from phantomdb.core.support.clock import utc_now
 from phantomdb.protocol.errors import ConnectionLost, Overloaded, TransactionLost
 
 if TYPE_CHECKING:
+    from phantomdb.embedded.sessions import ProgramSession
     from phantomdb.interface import AnySession
-    from phantomdb.query.sessions.methods import ProgramSession
 
 # Row security without a policy keeps the rows from all but the admin.
 TABLES = """CREATE SCHEMA IF NOT EXISTS job;

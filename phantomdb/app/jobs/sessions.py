@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Self
 
+from phantomdb.embedded.pooled import PooledSession
 from phantomdb.query.roles import OWNER, Role
-from phantomdb.query.sessions.pooled import PooledSession
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.requests.sessions import SessionPool
 

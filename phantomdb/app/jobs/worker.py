@@ -24,7 +24,7 @@ from phantomdb.server.apps import FAILOVER_ERRORS
 if TYPE_CHECKING:
     from phantomdb.app.jobs.queue import Queue
     from phantomdb.embedded.database import Database
-    from phantomdb.query.sessions.methods import ProgramSession
+    from phantomdb.embedded.sessions import ProgramSession
 
 POLL_S = 0.25  # between looks at the lock, the leadership and the end
 MIGRATION_S = 5.0  # after the start, a table that is still missing is worth a warning: its name may be mistyped

@@ -35,10 +35,10 @@ from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation
 from phantomdb.core.support.generators import generator_of_block
 from phantomdb.embedded import database
 from phantomdb.embedded.database import Database
+from phantomdb.embedded.methods import ChangeMethods
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
 from phantomdb.query.consumers.batches import ConsumerBatch
-from phantomdb.query.methods import ChangeMethods
 from phantomdb.query.result import Result, Row
 from phantomdb.query.support.signatures import like
 from phantomdb.query.tables.changes import RowBatch

@@ -13,8 +13,8 @@ from phantomdb.core.errors import InvalidArgument, LimitExceeded
 from phantomdb.frontends.sql.syntax.parse import CHANGES
 from phantomdb.protocol import flight_sql
 from phantomdb.query.errors import DuplicateTable, FeatureNotSupported, InsufficientPrivilege, UndefinedTable
-from phantomdb.query.files.loading.load import column_definitions, load
-from phantomdb.query.files.names import Name
+from phantomdb.query.loading.load import column_definitions, load
+from phantomdb.query.loading.names import Name
 from phantomdb.query.roles import Role
 from phantomdb.server.flight.batches import checked
 from phantomdb.server.flight.prepared import Request, only_statement, rows_of

@@ -33,6 +33,7 @@ from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import ISOLATIONS, TransactionKeyValue
 from phantomdb.core.support.stopping import thread
 from phantomdb.core.version import __version__
+from phantomdb.embedded.session_transactions import keys_in
 from phantomdb.protocol.answers import (
     MESSAGE_BYTES_MAX,
     VALUE_TAG,
@@ -56,7 +57,6 @@ from phantomdb.query.errors import StatementCancelled, UndefinedCursor
 from phantomdb.query.result import Result
 from phantomdb.query.roles import Role, role_named
 from phantomdb.query.sessions.identity import require
-from phantomdb.query.sessions.program_transactions import keys_in
 from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.cluster.request_term import Effects

@@ -170,7 +170,7 @@ class FileCalls:
         """Loads rows into a table. `data` is an Arrow stream, or the number of the uploaded file that has one."""
         import pyarrow as pa
 
-        from phantomdb.query.files.loading.load import load
+        from phantomdb.query.loading.load import load
 
         execute = self._frontend("sql").execute if create else None
         with self._uploaded(data) if isinstance(data, int) else contextlib.nullcontext(data) as source:
@@ -182,9 +182,9 @@ class FileCalls:
 
     def call_import(self, number: int, job: dict[str, Any]) -> Answer:
         """Like `phantomdb import`."""
-        from phantomdb.query.files.detection.source import Dialect
-        from phantomdb.query.files.importing import Import, Importer, Quiet
-        from phantomdb.query.files.names import Name
+        from phantomdb.files.detection.source import Dialect
+        from phantomdb.files.importing import Import, Importer, Quiet
+        from phantomdb.query.loading.names import Name
 
         with self._uploaded(number) as file:
             path = system.path_of(file)
@@ -197,8 +197,8 @@ class FileCalls:
 
     def call_export(self, what: str, file_format: dict[str, Any]) -> Answer:
         """A table or a query, as `phantomdb export`."""
-        from phantomdb.query.files.export import write_named
-        from phantomdb.query.files.files import FileFormat
+        from phantomdb.files.export import write_named
+        from phantomdb.files.files import FileFormat
 
         sql = self._frontend("sql")
         with self._written() as (number, file):

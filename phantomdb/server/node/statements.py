@@ -11,9 +11,9 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
+from phantomdb.frontends.sql._ext.shapes import Shape
+from phantomdb.frontends.sql._ext.sql_text import lift
 from phantomdb.protocol.types import type_to_wire
-from phantomdb.query._ext.text.shapes import Shape
-from phantomdb.query._ext.text.sql_text import lift
 from phantomdb.query.values import in_documents
 from phantomdb.query.values.outputs import document_rows
 

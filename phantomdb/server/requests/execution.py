@@ -25,7 +25,7 @@ from phantomdb.server.users.tickets import open_ticket
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
-    from phantomdb.query.sessions.pooled import PooledSession
+    from phantomdb.embedded.pooled import PooledSession
     from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.requests.leases import Lease

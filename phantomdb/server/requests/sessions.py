@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from phantomdb.embedded.pooled import PooledSession
 from phantomdb.query.roles import role_named
-from phantomdb.query.sessions.pooled import PooledSession
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from decimal import Decimal
 from typing import IO, TYPE_CHECKING, Any, cast
 
 from phantomdb.core._ext.codec import document
-from phantomdb.query.files.export import write
+from phantomdb.files.export import write
 from phantomdb.query.result import RowStream
 from phantomdb.query.values import ANY, TEXT
 from phantomdb.server.routes.streams import CSV, EXCEL, FILE_FORMATS, FOR_PEOPLE, LINES

@@ -71,9 +71,9 @@ async def post(call: Call[None]) -> Response:
 
 
 def _load(session: Session, call: Call[None], file: IO[bytes]) -> Imported:
-    from phantomdb.query.files.detection.source import Dialect
-    from phantomdb.query.files.importing import Import, Importer, Quiet
-    from phantomdb.query.files.names import Name
+    from phantomdb.files.detection.source import Dialect
+    from phantomdb.files.importing import Import, Importer, Quiet
+    from phantomdb.query.loading.names import Name
 
     session.identity.require_writing("load files")
     upload: Upload = call.query

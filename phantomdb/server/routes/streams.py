@@ -18,8 +18,8 @@ from typing import IO, TYPE_CHECKING, Any, cast
 from starlette.responses import Response, StreamingResponse
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.query.files.export import write as transfer
-from phantomdb.query.files.files import FileFormat
+from phantomdb.files.export import write as transfer
+from phantomdb.files.files import FileFormat
 from phantomdb.query.result.portions import portions
 from phantomdb.query.values.json_outputs import json_lines
 from phantomdb.server.failures import NotAcceptable, code_of

@@ -1,1 +1,1 @@
-"""Texts that programs send: SQL, GraphQL, CSV, JSON."""
+"""Values in texts: JSON, arrays and rows, hstore, label patterns, collation keys."""

@@ -1,1 +1,1 @@
-"""Rows as other programs send and get them: as JSON, as GraphQL's inputs, and as fields of PostgreSQL and COPY."""
+"""Rows as other programs send and get them: as JSON, and as fields of PostgreSQL and COPY."""

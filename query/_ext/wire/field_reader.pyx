@@ -3,7 +3,7 @@
     field --> the bytes that a record holds --> a Python value, for a parameter
                                             '-> an Arrow column, for a load
 
-Each column has a code and a function (query/files/formats/fields.py). The function reads whatever the code does not,
+Each column has a code and a function (query/wire/fields.py). The function reads whatever the code does not,
 and so raises all errors of values. No input is trusted.
 """
 cimport cython

@@ -3,7 +3,7 @@
     a row of Python's values, or of Arrow's --> fields, each after its size --> DataRow, or a row of binary COPY
                                                                             '-> a line of text, or of CSV
 
-Each column has a code and a function (query/files/formats/fields.py). The function converts whatever the code does not,
+Each column has a code and a function (query/wire/fields.py). The function converts whatever the code does not,
 and so raises all errors.
 """
 cimport cython

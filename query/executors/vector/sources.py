@@ -5,7 +5,7 @@ a column copy          if the table has one with these columns (query/executors/
 other rows             as table_reading.py reads them: all, or those in a range of the primary key
 AS OF SYSTEM TIME      the same, for an earlier timestamp
 a virtual table        made from the catalog
-a data frame or file   as a stream (query/files/queried.py)
+a data frame or file   as a stream (query/loading/queried.py)
 rows of other nodes    from a parameter (query/fragments/row_sets.py)
 """
 

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.frontends.graphql._ext import graphql_text
 from phantomdb.frontends.graphql.lifting import DocumentLifter
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.planning.compiler import Compiler
-from phantomdb.query._ext.text import graphql_text
 from tests.support.graphql import FLIGHTS, data_of, graphql_database
 
 pytestmark = pytest.mark.variants("lowest", "newest")

@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 
 import phantomdb
-from phantomdb.query.sessions.methods import ProgramSession
+from phantomdb.embedded.sessions import ProgramSession
 
 TABLES = ("org", "project", "task")
 SETUP = """

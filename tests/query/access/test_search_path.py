@@ -4,7 +4,7 @@ import pyarrow as pa
 import pytest
 
 from phantomdb.query.errors import InsufficientPrivilege, UndefinedTable
-from phantomdb.query.files.loading.load import load
+from phantomdb.query.loading.load import load
 
 
 @pytest.fixture

@@ -17,8 +17,8 @@ from phantomdb.core.options import Options
 from phantomdb.core.support import machine, stopping
 from phantomdb.query.errors import OutOfQueryMemory
 from phantomdb.query.executors.vector.arrow.results import ArrowRows
-from phantomdb.query.files.loading import load
-from phantomdb.query.files.values import Batch
+from phantomdb.query.loading import load
+from phantomdb.query.loading.values import Batch
 from phantomdb.query.memory import account
 from phantomdb.query.memory.account import Claim, Limits, Room
 from phantomdb.query.planning.sampling import SAMPLED_BYTES

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.query.files.export import _batches
+from phantomdb.files.export import _batches
 from phantomdb.query.result import Result
 from phantomdb.query.result.portions import STEP_ROWS, portions
 from phantomdb.query.result.stored import StoredRows

@@ -19,9 +19,9 @@ from phantomdb.query.errors import (
     UndefinedColumn,
     UndefinedObject,
 )
-from phantomdb.query.files.names import Name
 from phantomdb.query.functions.text.quoting import quote_ident, quote_literal
 from phantomdb.query.indexes.searchable import BM25, Searchable, searchables
+from phantomdb.query.loading.names import Name
 from phantomdb.query.plans.facts import EFFECTS, MODIFIES, runs_text, traits_of
 from phantomdb.query.values import Type
 from phantomdb.query.values.casts import reader, to_text

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
+from phantomdb.embedded.sessions import ProgramSession
 from phantomdb.query.errors import CheckViolation, DivisionByZero, NotNullViolation
-from phantomdb.query.sessions.methods import ProgramSession
 
 pytestmark = [pytest.mark.slow, pytest.mark.variants("sharded")]
 

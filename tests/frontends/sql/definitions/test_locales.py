@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.query.sessions.methods import ProgramSession
+from phantomdb.embedded.sessions import ProgramSession
 
 ENGLISH, CODE_POINTS = ["adam", "Émile", "Zoe"], ["Zoe", "adam", "Émile"]
 

@@ -9,9 +9,9 @@ from decimal import Decimal
 import pgparse
 import pytest
 
+from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.parse import Statement
-from phantomdb.query._ext.text import sql_text
 from phantomdb.query.errors import QueryError
 from phantomdb.query.result import Result
 from tests.support.sql.database import sql_database

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from phantomdb.frontends.sql._ext import parse_trees, sql_text
 from phantomdb.frontends.sql.syntax.extensions import _Editor, without_ours
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of
-from phantomdb.query._ext.text import parse_trees, sql_text
 
 
 @pytest.mark.parametrize(

@@ -15,18 +15,16 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import CorruptionError
+from phantomdb.files.export import write
+from phantomdb.files.files import FileFormat
+from phantomdb.files.formats import binary
 from phantomdb.query._ext.kernels.dates import session_zone
 from phantomdb.query._ext.rows.arrow.writer import value_bytes
 from phantomdb.query._ext.wire import field_reader
 from phantomdb.query._ext.wire.field_reader import ValueReader, binary_rows, text_rows
 from phantomdb.query._ext.wire.field_writer import Columns, RowWriter
-from phantomdb.query.catalog.system.binary_values import binary_reader, binary_writer
 from phantomdb.query.errors import BadFileFormat, DatetimeOutOfRange, QueryError
 from phantomdb.query.executors.vector.values import as_stored, to_arrow, to_python
-from phantomdb.query.files.export import write
-from phantomdb.query.files.files import FileFormat
-from phantomdb.query.files.formats import binary
-from phantomdb.query.files.formats.fields import column_of, reader_of, writer_of
 from phantomdb.query.result import result_of
 from phantomdb.query.support.encodings import decoded
 from phantomdb.query.values import (
@@ -51,6 +49,8 @@ from phantomdb.query.values import (
 )
 from phantomdb.query.values.casts import caster, output_text
 from phantomdb.query.values.numbers import EXACT
+from phantomdb.query.wire.binary_values import binary_reader, binary_writer
+from phantomdb.query.wire.fields import column_of, reader_of, writer_of
 from tests.support.oracles import copy_lines as oracle
 from tests.support.oracles.outcomes import assert_same, outcome
 

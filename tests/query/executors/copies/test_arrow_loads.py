@@ -18,8 +18,8 @@ import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import PhantomError
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX
-from phantomdb.query.files.loading import load, stored_columns, whole_rows
-from phantomdb.query.files.values import Batch
+from phantomdb.query.loading import load, stored_columns, whole_rows
+from phantomdb.query.loading.values import Batch
 
 UUID = uuid.UUID("0123abcd-ef01-2345-6789-abcdef012345")
 NOON = datetime.datetime(2020, 2, 29, 12, 0, 0, 123456)

@@ -21,7 +21,7 @@ from phantomdb.query.executors.copies import changes, copy, files, lookups, maki
 from phantomdb.query.executors.copies.reading import CopyReading
 from phantomdb.query.executors.rows import lookups as row_lookups
 from phantomdb.query.executors.vector.connections import DuckConnection
-from phantomdb.query.files.loading import load
+from phantomdb.query.loading import load
 from phantomdb.query.tables.rows import RowTransaction
 from tests.support.shard_everything import shard_everything
 from tests.support.tables.copied import ROWS, ask, by_copy, made, session_of

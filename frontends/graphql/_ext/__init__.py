@@ -1,0 +1,1 @@
+"""Compiled parts of the GraphQL frontend: its lexer, and the reader of inputs."""

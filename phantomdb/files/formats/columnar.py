@@ -1,0 +1,149 @@
+"""Parquet and Arrow files as batches of rows."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import partial
+from typing import IO, TYPE_CHECKING
+
+from phantomdb.files.files import BATCH_ROWS, Report, location_of, opened
+from phantomdb.query.errors import BadFileFormat, DatatypeMismatch, UndefinedColumn
+from phantomdb.query.loading.values import Batch
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+    Read = Callable[[Sequence[str]], Iterator[pa.RecordBatch]]
+
+COLUMN_BUFFER_BYTES = 64 << 10  # of Parquet; by default Arrow reads the whole file into memory first
+_PANDAS_INDEX = re.compile(r"__index_level_\d+__")
+
+
+def batches(
+    path: str,
+    kind: str,
+    names: Sequence[str],
+    is_named: bool,
+    report: Report | None = None,
+    unused: Collection[str] = (),
+) -> tuple[Sequence[str], Iterator[Batch]]:
+    """Returns the column names and the batches of a Parquet or Arrow file. `unused`: columns that the caller will drop,
+    so their types do not matter."""
+    file = opened(path, report=report)
+    try:
+        schema, read = _opened(file, kind)
+        fields = columns_of(schema)
+        if not is_named:  # names match exactly or in lower case
+            field_by_column = {name if name in names else name.lower(): name for name in fields}
+        else:
+            field_by_column = {name: name for name in names}
+        for name, field in field_by_column.items():
+            if field not in fields or name not in names:
+                where = "the file has no column" if field not in fields else "the file has another column,"
+                raise UndefinedColumn(f'{where} "{field}"', column=field)
+        refuse_periods(schema, {*field_by_column.values()} - {*unused})
+    except BaseException:
+        file.close()
+        raise
+
+    def read_batches() -> Iterator[Batch]:
+        done = 0
+        with file:
+            pending = iter(read(list(field_by_column.values())))
+            while (batch := _next(pending, done)) is not None:
+                columns = [batch.column(field) for field in field_by_column.values()]
+                yield Batch(list(field_by_column), columns, batch.num_rows, partial(location_of, "row", done + 1))
+                done += batch.num_rows
+
+    return list(field_by_column), read_batches()
+
+
+def _next(batches: Iterator[pa.RecordBatch], done: int) -> pa.RecordBatch | None:
+    """None at the end of the file. May raise BadFileFormat."""
+    import pyarrow as pa
+
+    try:
+        return next(batches, None)
+    except (pa.ArrowException, OSError) as error:
+        raise BadFileFormat(f"after row {done}: the file is damaged: {error}") from None
+
+
+def schema_of(path: str, kind: str) -> pa.Schema:
+    """The schema of a Parquet or Arrow file. May raise BadFileFormat."""
+    with opened(path) as file:
+        return _opened(file, kind)[0]
+
+
+def columns_of(schema: pa.Schema) -> list[str]:
+    """The column names, without the row numbers that pandas adds to a filtered frame."""
+    import pyarrow as pa
+
+    return [
+        name
+        for name in schema.names
+        if not _PANDAS_INDEX.fullmatch(name)
+        or not _has_unnamed_index(schema, name)
+        or not pa.types.is_integer(schema.field(name).type)
+    ]
+
+
+def refuse_periods(schema: pa.Schema, names: Collection[str]) -> None:
+    """Raises DatatypeMismatch if one of these columns has periods of pandas, which Arrow holds as counts since 1970.
+    Unless the program has made pandas register the type, only the field's metadata tells."""
+    for field in schema:
+        type_ = getattr(field.type, "value_type", field.type)  # of a categorical column
+        unregistered = (field.metadata or {}).get(b"ARROW:extension:name", b"").decode(errors="replace")
+        if field.name in names and getattr(type_, "extension_name", unregistered) == "pandas.period":
+            raise DatatypeMismatch(
+                f'column "{field.name}" has periods of pandas, which would arrive as plain numbers; '
+                "convert them with astype(str) or to_timestamp()",
+                column=field.name,
+            )
+
+
+def _has_unnamed_index(schema: pa.Schema, name: str) -> bool:
+    metadata = json.loads((schema.metadata or {}).get(b"pandas", b"{}"))
+    return name in metadata.get("index_columns", ()) and not any(
+        column.get("field_name") == name and column.get("name") for column in metadata.get("columns", ())
+    )
+
+
+def _with_range(schema: pa.Schema, read: Read) -> tuple[pa.Schema, Read]:
+    """Adds a named RangeIndex as a column: pandas stores only its start and step."""
+    import pyarrow as pa
+
+    metadata = json.loads((schema.metadata or {}).get(b"pandas", b"{}")).get("index_columns", ())
+    index = next((one for one in metadata if isinstance(one, dict) and one.get("name")), None)
+    if index is None or index["name"] in schema.names:
+        return schema, read
+    name, start, step = index["name"], index["start"], index["step"]
+
+    def read_with_range(names: Sequence[str]) -> Iterator[pa.RecordBatch]:
+        at = start
+        for batch in read([other for other in names if other != name]):
+            end = at + step * batch.num_rows
+            yield batch.append_column(name, pa.array(range(at, end, step), pa.int64()))
+            at = end
+
+    return schema.insert(0, pa.field(name, pa.int64())), read_with_range
+
+
+def _opened(file: IO[bytes], kind: str) -> tuple[pa.Schema, Read]:
+    """(schema, function from names of columns to batches with at least these columns)"""
+    import pyarrow as pa
+    from pyarrow import parquet
+
+    try:
+        if kind == "parquet":
+            source = parquet.ParquetFile(file, pre_buffer=False, buffer_size=COLUMN_BUFFER_BYTES)
+            return _with_range(source.schema_arrow, lambda names: source.iter_batches(BATCH_ROWS, columns=list(names)))
+        if file.read(6) == b"ARROW1":  # with an index at its end
+            whole = pa.ipc.open_file(file)
+            return whole.schema, lambda _names: map(whole.get_batch, range(whole.num_record_batches))
+        file.seek(0)
+        stream = pa.ipc.open_stream(file)
+        return stream.schema, lambda _names: iter(stream)
+    except (pa.ArrowInvalid, OSError) as error:
+        raise BadFileFormat(f"this is not a valid {kind.capitalize()} file: {error}") from None

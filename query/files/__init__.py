@@ -1,1 +1,0 @@
-"""Import of files into tables, and export of tables and queries to files."""

@@ -1,1 +1,0 @@
-"""Writes batches of rows into a table."""
