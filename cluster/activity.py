@@ -14,9 +14,9 @@ from msgspec import Struct
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import PhantomError
-from phantomdb.query.activity import reports
 from phantomdb.query.activity.backends import Backends
 from phantomdb.query.activity.messages import Report
+from phantomdb.query.monitoring import reports
 
 if TYPE_CHECKING:
     from phantomdb.cluster.transactions.service import Transactions

@@ -167,7 +167,7 @@ class StatementContext(Struct, frozen=True):
     styles: Styles | None = None  # by which texts are read; None: the defaults
 
     def require_transaction(self) -> None:
-        """Raises GiveUp in a direct run (query/fast/statements.py), so that the session repeats it."""
+        """Raises GiveUp in a direct run (query/prepared/statements.py), so that the session repeats it."""
         if self.locks is WITHOUT_TRANSACTION:
             raise GiveUp
 

@@ -66,8 +66,8 @@ from phantomdb.query._ext.rows.spilling.holding import Holding
 from phantomdb.query.catalog.constraints import create_index, drop_index
 from phantomdb.query.catalog.kinds.dropping import drop_objects
 from phantomdb.query.catalog.work import Change
+from phantomdb.query.engine.counts import FEW_ROWS, row_count
 from phantomdb.query.errors import UniqueViolation
-from phantomdb.query.planning.counts import FEW_ROWS, row_count
 from phantomdb.query.plugins.documents import CollectionHandle
 from phantomdb.query.support.hints import lead as add_hints
 

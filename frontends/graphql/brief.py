@@ -1,6 +1,6 @@
-"""A brief query runs its fields inline, as prepared statements (query/fast/statements.py).
+"""A brief query runs its fields inline, as prepared statements (query/prepared/statements.py).
 
-A query is brief if it has few fields, none of them in Python, and each of its plans is (query/fast/brevity.py).
+A query is brief if it has few fields, none of them in Python, and each of its plans is (query/planning/brevity.py).
 A run gives up when it meets many rows or an error. It has had no effect then, and the session runs the query. Since it
 cannot take long, it needs no time limit, and in a server no thread.
 """
@@ -12,9 +12,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.query.fast.brevity import AT_ONCE_ERRORS, brief_rows
-from phantomdb.query.fast.plans import prepare
-from phantomdb.query.fast.statements import Prepared
+from phantomdb.query.planning.brevity import AT_ONCE_ERRORS, brief_rows
+from phantomdb.query.prepared.plans import prepare
+from phantomdb.query.prepared.statements import Prepared
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.planning.compiler import CompiledField

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 
 from graphql import DirectiveLocation, GraphQLDirective
 
+from phantomdb.query.execution.queries import Profile
 from phantomdb.query.executors.rows.parts import NodeSummary
 from phantomdb.query.plans import plan
-from phantomdb.query.query_executor import Profile
 
 if TYPE_CHECKING:
     from phantomdb.query.sessions.session import Session

@@ -50,7 +50,7 @@ from phantomdb.frontends.graphql.planning.compiler import Run
 from phantomdb.frontends.graphql.schema.additions import derives
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
-from phantomdb.query._ext.rows.runs.statements import RunCounter
+from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query._ext.values.field_path import FieldMismatch
 from phantomdb.query._ext.wire import json_writer
 from phantomdb.query._ext.wire.json_writer import ObjectShape, ValueShape
@@ -64,8 +64,8 @@ from phantomdb.query.errors import (
     StatementCancelled,
     StatementTimeout,
 )
-from phantomdb.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.query.live.queries import BoundQuery, LiveQuery, LiveResult
+from phantomdb.query.planning.brevity import AT_ONCE_ERRORS
 from phantomdb.query.plugins.responses import error_of
 from phantomdb.query.python_functions.context import run_until_committed
 from phantomdb.query.python_functions.explaining import ExplainingContext, Plans

@@ -46,7 +46,7 @@ from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, CompiledFie
 from phantomdb.frontends.graphql.planning.slots import is_one_slot, with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.validation import Uses, fragments_of, validated
-from phantomdb.query._ext.rows.runs.statements import RunCounter
+from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.query.roles import Role
 from phantomdb.query.support.bounded import Bounded

@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING
 from phantomdb.frontends.graphql.fields.columns import stored_value
 from phantomdb.frontends.graphql.fields.functions import CompiledCall
 from phantomdb.frontends.graphql.fields.mutations import CompiledMutation
-from phantomdb.query.access.routes import hash_slot_by_policies
 from phantomdb.query.catalog.objects import Place
 from phantomdb.query.catalog.sharding import is_sharded_by_row_number, shard_places
+from phantomdb.query.enforcement.routes import hash_slot_by_policies
 from phantomdb.query.errors import QueryError
 from phantomdb.query.planning.routes import FunctionBodies, Route, hash_slot_function, route_of
 from phantomdb.query.plans import plan

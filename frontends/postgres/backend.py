@@ -60,9 +60,9 @@ from phantomdb.query.errors import (
     UndefinedCursor,
     UndefinedStatement,
 )
-from phantomdb.query.result.portions import portion, unconverted
+from phantomdb.query.memory.portions import portion, unconverted
 from phantomdb.query.sessions.moving import can_move
-from phantomdb.query.sessions.partial_commits import note_partial_commit
+from phantomdb.query.state.partial_commits import note_partial_commit
 
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres.output import Output

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.frontends.postgres.messages import CLOSE_COMPLETE, PARSE_COMPLETE, message
 from phantomdb.frontends.postgres.portals import parse_key
-from phantomdb.query._ext.rows.runs.statements import RunCounter
+from phantomdb.query._ext.prepared.statements import RunCounter
 
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres._ext.fast_queries import FastQueries

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from phantomdb.frontends.postgres.backend import Backend
 from phantomdb.frontends.postgres.messages import INT32, UINT32, Fields, ProtocolViolation, message, terminated
 from phantomdb.query.errors import FeatureNotSupported, QueryError, SyntaxFailure
-from phantomdb.query.notices import warning
+from phantomdb.query.state.notices import warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres.output import Output

@@ -6,8 +6,8 @@ import struct
 
 from phantomdb.core.errors import PhantomError
 from phantomdb.query.errors import QueryError, StatementCancelled, StatementTimeout
-from phantomdb.query.notices import Notice
 from phantomdb.query.sqlstates import sqlstate_of
+from phantomdb.query.state.notices import Notice
 from phantomdb.query.support.encodings import decoded
 
 INT16, INT32, UINT16, UINT32 = (struct.Struct(layout) for layout in (">h", ">i", ">H", ">I"))

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.frontends.postgres.messages import notice_response
 from phantomdb.frontends.sql.statements import Cursor
-from phantomdb.query.notices import Notice
+from phantomdb.query.state.notices import Notice
 from phantomdb.query.wire.nul_characters import holds_nul, nul_error
 
 if TYPE_CHECKING:

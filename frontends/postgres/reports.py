@@ -7,7 +7,7 @@ from operator import ne
 from typing import TYPE_CHECKING
 
 from phantomdb.frontends.postgres.messages import INT32, message, notice_response, terminated
-from phantomdb.query.notices import Muted, Notice, warning
+from phantomdb.query.state.notices import Muted, Notice, warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres.output import Output

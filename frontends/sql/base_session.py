@@ -43,11 +43,11 @@ from phantomdb.query.errors import (
     QueryError,
     SyntaxFailure,
 )
-from phantomdb.query.fast.dependencies import Dependencies
-from phantomdb.query.fast.plans import prepare
+from phantomdb.query.execution.dependencies import Dependencies
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
 from phantomdb.query.plans.facts import EFFECTS, LOCKS, MODIFIES, facts
+from phantomdb.query.prepared.plans import prepare
 from phantomdb.query.result import Result, RowStream
 from phantomdb.query.sessions.session import StalePlan
 from phantomdb.query.support.bounded import Bounded
@@ -59,8 +59,8 @@ if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Function
     from phantomdb.query.executors.rows.paused import LazyRows
-    from phantomdb.query.fast.statements import Prepared
     from phantomdb.query.planning.slices import Part
+    from phantomdb.query.prepared.statements import Prepared
     from phantomdb.query.sessions.session import Session
 
 T = TypeVar("T")

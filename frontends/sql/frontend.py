@@ -35,7 +35,7 @@ from phantomdb.frontends.sql.syntax.lifting import (
     with_parameter_lists,
 )
 from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS, row_text
-from phantomdb.query._ext.rows.runs.statements import KnownTexts
+from phantomdb.query._ext.prepared.statements import KnownTexts
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import (
     CharacterNotInRepertoire,
@@ -44,11 +44,11 @@ from phantomdb.query.errors import (
     StatementTooComplex,
     SyntaxFailure,
 )
-from phantomdb.query.fast.control import TAGS as CONTROL_TAGS
-from phantomdb.query.fast.control import Control
-from phantomdb.query.fast.statements import Prepared
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import only_reads
+from phantomdb.query.prepared.control import TAGS as CONTROL_TAGS
+from phantomdb.query.prepared.control import Control
+from phantomdb.query.prepared.statements import Prepared
 from phantomdb.query.result import Result, RowStream
 from phantomdb.query.values.parameters import own_values
 

@@ -14,17 +14,17 @@ from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.extensions import with_named_subscripts
 from phantomdb.frontends.sql.syntax.lifting import Template
-from phantomdb.query._ext.rows.runs.statements import ParameterOrder
+from phantomdb.query._ext.prepared.statements import ParameterOrder
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.query.engine import SharedCache
-from phantomdb.query.fast.statements import Prepared
 from phantomdb.query.plans import plan
+from phantomdb.query.prepared.statements import Prepared
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.query.access.effects import Effects
     from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.fast.dependencies import Dependencies
+    from phantomdb.query.execution.dependencies import Dependencies
     from phantomdb.query.result import Result
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.values import Type

@@ -25,7 +25,7 @@ from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
 from phantomdb.query.errors import QueryError
-from phantomdb.query.fast.brevity import is_brief_setting
+from phantomdb.query.planning.brevity import is_brief_setting
 from phantomdb.query.planning.routes import FunctionBodies, HashedColumn, Route, hash_slot_function, route_of
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import type_of_value
@@ -38,7 +38,7 @@ from phantomdb.query.values.casts import caster
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.query.catalog.storage import CatalogCache
-    from phantomdb.query.fast.statements import Prepared
+    from phantomdb.query.prepared.statements import Prepared
     from phantomdb.query.sessions.session import Session
 
 FRESH_S = 10.0  # of a route; the table may have been altered, or have become another
@@ -243,7 +243,7 @@ def _route_by_policies(sql: BaseSqlSession, bound: Bound) -> tuple[Route, Sequen
 
 
 def _of_session(expression: plan.Expression) -> OfSession | None:
-    from phantomdb.query.access.values import run_values
+    from phantomdb.query.enforcement.values import run_values
 
     if not is_brief_setting(expression):
         return None

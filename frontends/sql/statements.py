@@ -35,7 +35,7 @@ from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
 from phantomdb.query import context
-from phantomdb.query._ext.rows.runs.statements import RunCounter
+from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query.activity.texts import normalized
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Domain
 from phantomdb.query.catalog.system.oids import ARRAY, TYPE, id_of
@@ -47,12 +47,12 @@ from phantomdb.query.errors import (
     SyntaxFailure,
     UndefinedObject,
 )
-from phantomdb.query.fast.control import TAGS as CONTROL_TAGS
-from phantomdb.query.fast.control import Control
-from phantomdb.query.fast.parameters import FALLBACK_ERRORS
-from phantomdb.query.fast.statements import Prepared
-from phantomdb.query.notices import warning
+from phantomdb.query.prepared.control import TAGS as CONTROL_TAGS
+from phantomdb.query.prepared.control import Control
+from phantomdb.query.prepared.parameters import FALLBACK_ERRORS
+from phantomdb.query.prepared.statements import Prepared
 from phantomdb.query.result import Result
+from phantomdb.query.state.notices import warning
 from phantomdb.query.types import UserRange
 from phantomdb.query.values import VOID, Composite, Enumeration, Type, array, composed, enumerated
 from phantomdb.query.values.time_zones import zone_named

@@ -21,8 +21,8 @@ from phantomdb.frontends.sql.syntax.parse import Statement
 from phantomdb.query.errors import NoActiveTransaction
 from phantomdb.query.result import Result
 from phantomdb.query.sessions.implicit import SessionTries, run_implicit
-from phantomdb.query.sessions.partial_commits import note_partial_commit
 from phantomdb.query.sessions.runner import is_large
+from phantomdb.query.state.partial_commits import note_partial_commit
 
 _SEPARATE = ("BEGIN", "COMMIT", "ROLLBACK", "alone")  # these are no part of an implicit transaction
 _ONE_BY_ONE = "the text writes more than a transaction may: its statements are committed one by one"

@@ -26,7 +26,7 @@ from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.query.errors import LockNotAvailable, QueryError, UndefinedTable, WrongObjectType
 from phantomdb.query.python_functions.results import require_finished
-from phantomdb.query.sessions.settings import IN_MIGRATION
+from phantomdb.query.state.settings import IN_MIGRATION
 from phantomdb.server.apps import FAILOVER_ERRORS
 from phantomdb.server.ending import Terminated
 

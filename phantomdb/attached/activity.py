@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.attached.messages import Handlers
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.query.activity import reports
 from phantomdb.query.activity.backends import Backends
 from phantomdb.query.activity.messages import Nodes, Report, StatementReport, TrafficTotals
+from phantomdb.query.monitoring import reports
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink

@@ -16,7 +16,7 @@ from phantomdb.server.options import ServerOptions
 from phantomdb.server.users.report import AccessReport, access_report, assuming
 
 if TYPE_CHECKING:
-    from phantomdb.query.access.reach import AppliedPolicy, Reach, Reached
+    from phantomdb.query.enforcement.reach import AppliedPolicy, Reach, Reached
 
 
 def show(target: str, role: str | None, schemas: Sequence[str], routes: Sequence[str], *, as_json: bool) -> None:

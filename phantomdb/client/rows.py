@@ -21,7 +21,7 @@ from phantomdb.query.values import Type
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.query.executors.vector.arrow.results import ReceivedRows
+    from phantomdb.query.arrow.results import ReceivedRows
 
 KEPT_BYTES = 4 << 20  # of passed pages in memory; more go to the file
 # Runs the query anew: its first page and its rest. None if it is too late for that.
@@ -146,7 +146,7 @@ class RemoteRows:
         pages = self._all()
         if isinstance(self._pages[0], bytes):
             return received(self._names, self._types, list(pages)).arrow()
-        from phantomdb.query.executors.vector.arrow.rows import table_of
+        from phantomdb.query.arrow.rows import table_of
 
         rows = [row for page in pages for row in rows_of(self._names, self._types, page)]
         return table_of(self._names, self._types, rows, is_for_users=True)
@@ -181,7 +181,7 @@ class _Parts:
 
 
 def received(names: Sequence[str], types: Sequence[Type], streams: list[Any]) -> ReceivedRows:
-    from phantomdb.query.executors.vector.arrow.results import ReceivedRows
+    from phantomdb.query.arrow.results import ReceivedRows
 
     return ReceivedRows(names, types, streams)
 

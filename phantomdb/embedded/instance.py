@@ -101,7 +101,7 @@ class Instance:
                 if self.store.replica is None and not (self.store.options.read_only or self.store.is_attached):
                     self.rebuild_outdated()
                 elif self.store.options.read_only and self._queries.may_have_outdated_keys():
-                    from phantomdb.query.outdated_keys import warn_of_stems
+                    from phantomdb.query.maintenance.outdated_keys import warn_of_stems
 
                     warn_of_stems(self._queries)
             return self._queries
@@ -109,7 +109,7 @@ class Instance:
     def rebuild_outdated(self) -> None:
         """Builds the indexes again whose keys have an outdated format. In a cluster its leader calls this."""
         if self.queries.may_have_outdated_keys():
-            from phantomdb.query.outdated_keys import rebuild_outdated
+            from phantomdb.query.maintenance.outdated_keys import rebuild_outdated
 
             rebuild_outdated(self.queries, self.session)
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.collection import Collection
     from phantomdb.query.consumers.stream import ConsumerStream  # noqa: F401 - a base class names it
     from phantomdb.query.engine import QueryEngine
-    from phantomdb.query.live.hub import ChangeStream  # noqa: F401 - a base class names it
+    from phantomdb.query.feeds.hub import ChangeStream  # noqa: F401 - a base class names it
     from phantomdb.query.live.queries import LiveQuery
     from phantomdb.query.notifications.hub import Listener
     from phantomdb.query.plugins.responses import GraphqlResponse

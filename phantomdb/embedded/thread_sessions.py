@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from phantomdb.embedded.instance import Instance
     from phantomdb.query.result import Result
     from phantomdb.query.sessions.session import Session
-    from phantomdb.query.sessions.settings import SettingsSnapshot
+    from phantomdb.query.state.settings import SettingsSnapshot
 
     Inherited = tuple[Session, SettingsSnapshot]
 

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from phantomdb.embedded.thread_sessions import Inherited
     from phantomdb.query.catalog.work import PutOff
     from phantomdb.query.sessions.session import Session
-    from phantomdb.query.sessions.transaction_state import Savepoint
+    from phantomdb.query.state.transaction_state import Savepoint
 
 _RESTRICTING = frozenset(("role", "session_authorization", "default_transaction_read_only"))  # settings
 
@@ -108,7 +108,7 @@ class Transaction(KeyTransaction, TransactionMethods):
             later = self._leave(session, is_committed)
         self._end_block()
         if calls:
-            from phantomdb.query.sessions.transaction_state import run_after_commit
+            from phantomdb.query.state.transaction_state import run_after_commit
 
             run_after_commit(calls)
         if later and session is not None:

@@ -23,8 +23,8 @@ from phantomdb.query._ext.kernels.dates import session_zone
 from phantomdb.query._ext.wire.field_writer import WATCH_ESCAPES, Columns, LineFormat, RowWriter
 from phantomdb.query.errors import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
 from phantomdb.query.loading.column_names import unique_names
+from phantomdb.query.memory.portions import portions, unconverted
 from phantomdb.query.result import RowStream
-from phantomdb.query.result.portions import portions, unconverted
 from phantomdb.query.values import TEXT
 from phantomdb.query.values.json_outputs import json_lines
 from phantomdb.query.wire.fields import writer_of

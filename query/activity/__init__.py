@@ -7,5 +7,5 @@
                             '--> pg_stat_activity, pg_locks, pg_stat_statements, signals     views.py
 
 A fast statement makes no Statement: when it has ended, compiled code adds to its statistics
-(query/_ext/sessions/statement_statistics.pyx).
+(query/_ext/state/statement_statistics.pyx).
 """

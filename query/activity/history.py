@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core.errors import ForkedProcess
 from phantomdb.core.support.traffic import unclaimed
-from phantomdb.query._ext.sessions.backend_runs import TEXT_MAX, Statement
-from phantomdb.query._ext.sessions.statement_statistics import HistoryFields, StatementStatistics
+from phantomdb.query._ext.state.backend_runs import TEXT_MAX, Statement
+from phantomdb.query._ext.state.statement_statistics import HistoryFields, StatementStatistics
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.locks.advisory import AdvisoryHolder
     from phantomdb.query.activity.messages import TrafficTotals
     from phantomdb.query.roles import AnyRole
-    from phantomdb.query.sessions.identity import Identity
-    from phantomdb.query.sessions.settings import Settings
-    from phantomdb.query.sessions.transaction_state import TransactionState
+    from phantomdb.query.state.identity import Identity
+    from phantomdb.query.state.settings import Settings
+    from phantomdb.query.state.transaction_state import TransactionState
     from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.query.tables.temporary import TemporaryObjects
 

@@ -18,8 +18,8 @@ from phantomdb.query.catalog.objects import View
 from phantomdb.query.changes import effects
 from phantomdb.query.changes.programs import ChangeProgram, RowSubquery, over_row
 from phantomdb.query.changes.stable_calls import calls_stable, with_early_calls
-from phantomdb.query.executors.rows.constants import copy_of, may_share
 from phantomdb.query.plans import plan
+from phantomdb.query.plans.constants import copy_of, may_share
 from phantomdb.query.plans.facts import (
     EFFECTS,
     PARAMETER,

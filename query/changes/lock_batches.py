@@ -24,7 +24,7 @@ from phantomdb.query.tables.rows import RowTransaction, locks_entries, row_locks
 if TYPE_CHECKING:
     from phantomdb.core.storage.locks.holder import RowLock
     from phantomdb.core.storage.sharding.routing import Routing
-    from phantomdb.query.sessions.state import SessionState
+    from phantomdb.query.execution.session_state import SessionState
 
 Batch = Sequence[Sequence[Any]]
 FEWEST_ROWS = 3  # for fewer, the question costs more than it saves

@@ -18,11 +18,11 @@ from phantomdb.query import context
 from phantomdb.query.errors import LockNotAvailable, QueryError
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import walk
-from phantomdb.query.repetition import Repetition, StaleRows
+from phantomdb.query.state.repetition import Repetition, StaleRows
 from phantomdb.query.tables.rows import RowTransaction, row_locks
 
 if TYPE_CHECKING:
-    from phantomdb.query.sessions.state import SessionState
+    from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.tables.layout import TableLayout
 
 T = TypeVar("T")

@@ -31,7 +31,7 @@ from phantomdb.query.errors import (
 from phantomdb.query.roles import Role
 
 if TYPE_CHECKING:
-    from phantomdb.query.sessions.state import SessionState
+    from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.tables.rows import RowTransaction
 
 NAME_BYTES_MAX = 200

@@ -20,7 +20,7 @@ from phantomdb.query.tables.changes import RowBatch, RowChange, converted
 from phantomdb.query.tables.subscription import Subscription
 
 if TYPE_CHECKING:
-    from phantomdb.query.live.hub import ChangeStream
+    from phantomdb.query.feeds.hub import ChangeStream
     from phantomdb.query.sessions.session import Session
 
 R = TypeVar("R")

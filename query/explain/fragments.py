@@ -9,7 +9,7 @@ from phantomdb.query.explain.trees import ExplainedNode, Tree, of_rows
 from phantomdb.query.fragments.planning import gather_name
 
 if TYPE_CHECKING:
-    from phantomdb.query.fast.prepared import PreparedQuery
+    from phantomdb.query.execution.plan_cache import PreparedQuery
     from phantomdb.query.fragments.asking import DistributedQuery, PreparedFragment
 
 

@@ -25,9 +25,9 @@ from phantomdb.query.plans.conditions import conjuncts
 from phantomdb.query.plans.rewrite import outputs, walk
 
 if TYPE_CHECKING:
+    from phantomdb.query.execution.sources import Way
     from phantomdb.query.executors.copies.manager import ColumnCopies
     from phantomdb.query.executors.vector.profiles import OperatorProfile, VectorProfile
-    from phantomdb.query.executors.vector.sources import Way
     from phantomdb.query.tables.rows import TableStore
 
 _JOIN_NAME = re.compile(r"(?:SubPlan \d+: )*(?:(?:Nested Loop|Hash Join|Join) \((\w+)|(Full) Join)")

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.routing import Routing
     from phantomdb.query.changes.programs import ChangeProgram
     from phantomdb.query.engine import QueryEngine
-    from phantomdb.query.query_executor import QueryExecutor
+    from phantomdb.query.execution.queries import QueryExecutor
     from phantomdb.query.result import Row
     from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.query.tables.rows import RowTransaction

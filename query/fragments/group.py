@@ -33,17 +33,17 @@ from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX, id_range
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.catalog.storage import CatalogCache
 from phantomdb.query.engine import QueryEngine
+from phantomdb.query.execution.plan_cache import PreparedQueries
+from phantomdb.query.execution.queries import QueryExecutor
 from phantomdb.query.executors.copies.changes import ChangedKeys
 from phantomdb.query.executors.copies.manager import ColumnCopies
 from phantomdb.query.executors.vector.results import VectorResult
-from phantomdb.query.fast.prepared import PreparedQueries
 from phantomdb.query.fragments.messages import WRITES_BYTES, Answer, Declined, Start
 from phantomdb.query.fragments.placement import names_tenant
 from phantomdb.query.fragments.row_sets import RowCodec, RowSet
 from phantomdb.query.planning.statistics import StatisticsCache
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import walk
-from phantomdb.query.query_executor import QueryExecutor
 from phantomdb.query.result import Row, RowStream
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.support.budgets import Budget, run_within
@@ -56,8 +56,8 @@ from phantomdb.query.values.styles import Styles
 if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.participant import Participant
     from phantomdb.core.storage.store import LocalStore
+    from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.executors.vector.executor import VectorExecutor
-    from phantomdb.query.sessions.state import SessionState
 
 T = TypeVar("T")
 DEFINITIONS = 200  # of fragments, that a group keeps decoded

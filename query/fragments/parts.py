@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core.errors import GroupUnavailable, InvalidArgument
 from phantomdb.core.storage.sharding.pages import groups_of
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, HashSlotsMoved
-from phantomdb.query.executors.vector.arrow.results import ReceivedRows
+from phantomdb.query.arrow.results import ReceivedRows
 from phantomdb.query.fragments.asking import PreparedFragment, RowsOf
 from phantomdb.query.fragments.messages import Declined
 from phantomdb.query.fragments.planning import undivided

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, cast
 from msgspec import msgpack
 
 from phantomdb.core._ext.codec.record import RecordCodec
-from phantomdb.query.executors.vector.arrow.results import ReceivedRows
-from phantomdb.query.executors.vector.arrow.rows import scanned_table
+from phantomdb.query.arrow.results import ReceivedRows
+from phantomdb.query.arrow.rows import scanned_table
 from phantomdb.query.planning.digits import is_free
 from phantomdb.query.values import Kind, Type
 

@@ -13,12 +13,12 @@ from collections.abc import Callable, Hashable, Sequence
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from phantomdb.query.live.keys import KEY, RANGE
+from phantomdb.query.feeds.keys import KEY, RANGE
 from phantomdb.query.live.queries import Rows, SharedResult
 from phantomdb.query.live.reads import Reads, widened
 
 if TYPE_CHECKING:
-    from phantomdb.query.live.hub import ChangeHub
+    from phantomdb.query.feeds.hub import ChangeHub
     from phantomdb.query.planning.dependencies import Dependency
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.values.outputs import Form

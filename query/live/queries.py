@@ -42,8 +42,8 @@ from phantomdb.query.values import BYTES, Kind, Type
 from phantomdb.query.values.outputs import Form, RowConverter
 
 if TYPE_CHECKING:
-    from phantomdb.query.access.guard import Guarded
-    from phantomdb.query.live.hub import ChangeHub
+    from phantomdb.query.enforcement.guard import Guarded
+    from phantomdb.query.feeds.hub import ChangeHub
     from phantomdb.query.planning.dependencies import Dependencies, Dependency
     from phantomdb.query.planning.links import Read
     from phantomdb.query.sessions.session import Session

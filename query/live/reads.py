@@ -13,10 +13,10 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.query.live.keys import ALL_KEYS, KEY, RANGE, NotedKeys
+from phantomdb.query.execution.queries import QueryExecutor
+from phantomdb.query.feeds.keys import ALL_KEYS, KEY, RANGE, NotedKeys
 from phantomdb.query.planning.dependencies import Dependencies, Dependency, follows_clock, scans_of
 from phantomdb.query.plans import plan
-from phantomdb.query.query_executor import QueryExecutor
 from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:

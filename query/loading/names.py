@@ -16,7 +16,7 @@ from phantomdb.query.functions.text.quoting import parse_ident, quote_ident
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Relation
-    from phantomdb.query.sessions.state import SessionState
+    from phantomdb.query.execution.session_state import SessionState
 
 # A word alone is a table's name.
 _QUERY = re.compile(r"\s*(\(|(select|with|values|table|show|explain)\b\s*[^\s;])", re.IGNORECASE)

@@ -15,8 +15,8 @@ from typing import IO, TYPE_CHECKING, Any
 from phantomdb.core.support.stopping import check
 from phantomdb.files.detection.source import Dialect, opened_source
 from phantomdb.files.formats import columnar
+from phantomdb.query.arrow.columns import arrow_type, is_open, to_arrow
 from phantomdb.query.errors import BadFileFormat
-from phantomdb.query.executors.vector.values import arrow_type, is_open, to_arrow
 from phantomdb.query.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.query.loading.column_names import names_of_columns
 from phantomdb.query.loading.frames import reader_of

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 
 from phantomdb.query._ext.rows.arrow.writer import value_bytes
 from phantomdb.query._ext.wire import field_reader
+from phantomdb.query.arrow.columns import arrow_type
 from phantomdb.query.errors import QueryError
-from phantomdb.query.executors.vector.values import arrow_type
 from phantomdb.query.loading.exact_casts import may_change
 from phantomdb.query.loading.values import SAMPLE_ROWS, Batch, fits, has_own_input, plain_array, typed_by_arrow
 from phantomdb.query.values import TEXT, Kind, Type

@@ -21,8 +21,8 @@ from msgspec import Struct
 
 from phantomdb.query._ext.rows.arrow.writer import python_values
 from phantomdb.query._ext.rows.spilling.holding import size_of
+from phantomdb.query.arrow.columns import arrow_type, to_python
 from phantomdb.query.errors import DatatypeMismatch, FeatureNotSupported, QueryError
-from phantomdb.query.executors.vector.values import arrow_type, to_python
 from phantomdb.query.loading.exact_casts import CENTS_LOST_FROM, exact_caster
 from phantomdb.query.types.index import NARROW, STORED_NAMES
 from phantomdb.query.values import (

@@ -307,8 +307,8 @@ class Scan(Node, frozen=True):
 
 
 class ViewScan(Node, frozen=True):
-    """All rows of a view, for a role that rules may concern: query/access/guard.py puts the view's query in its place.
-    The source of a column is its position, from 1."""
+    """All rows of a view, for a role that rules may concern: query/enforcement/guard.py puts the view's query in its
+    place. The source of a column is its position, from 1."""
 
     view: int
     columns: tuple[ScanColumn, ...]

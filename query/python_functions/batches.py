@@ -7,8 +7,8 @@ from typing import Any
 
 import pyarrow as pa
 
+from phantomdb.query.arrow.values import arrow_type
 from phantomdb.query.errors import DatatypeMismatch
-from phantomdb.query.executors.vector.arrow.values import arrow_type
 from phantomdb.query.values import Type
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.query._ext.rows.result_fields import ResultFields
+from phantomdb.query._ext.result.fields import ResultFields
 from phantomdb.query.support.hints import RESULT, hide, lead
 from phantomdb.query.values import Type, in_documents
 from phantomdb.query.values.outputs import document_rows
@@ -162,7 +162,7 @@ class Result(ResultFields):
         """All rows as an Arrow table."""
         if self._source is not None:
             return self._source.arrow()
-        from phantomdb.query.executors.vector.arrow.rows import table_of
+        from phantomdb.query.arrow.rows import table_of
 
         return table_of(self.names, self.types, self._all(), is_for_users=True)
 

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from phantomdb.query.arrow.rows import table_of
 from phantomdb.query.errors import DatatypeMismatch, DatetimeOutOfRange, NumericTooWide
-from phantomdb.query.executors.vector.arrow.rows import table_of
 from phantomdb.query.values import Kind, Type
 
 if TYPE_CHECKING:

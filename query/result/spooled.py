@@ -58,8 +58,8 @@ class SpooledRows:
         finds that out, and raises NumericTooWide, of which a stream would pass on only the text."""
         import pyarrow as pa
 
-        from phantomdb.query.executors.vector.arrow.rows import require_finite
-        from phantomdb.query.executors.vector.values import is_open, may_be_infinite
+        from phantomdb.query.arrow.columns import is_open, may_be_infinite
+        from phantomdb.query.arrow.rows import require_finite
 
         schemas = {self._table([]).schema}
         if any(is_open(type_) or type_.innermost.kind is Kind.DECIMAL for type_ in self._types):
@@ -76,6 +76,6 @@ class SpooledRows:
         return map(self._table, self.parts(len(self._rows)))
 
     def _table(self, rows: list[tuple[object, ...]]) -> pa.Table:
-        from phantomdb.query.executors.vector.arrow.rows import table_of
+        from phantomdb.query.arrow.rows import table_of
 
         return table_of(self._names, self._types, rows, is_for_users=True)

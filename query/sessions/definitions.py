@@ -11,9 +11,9 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.locks import Mode, Target
 from phantomdb.query.catalog.objects import Owned, Table, View
 from phantomdb.query.catalog.objects import Sequence as SequenceObject
+from phantomdb.query.execution.session_state import SessionState
 from phantomdb.query.plans import plan
 from phantomdb.query.roles import Role
-from phantomdb.query.sessions.state import SessionState
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog

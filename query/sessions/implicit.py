@@ -16,8 +16,8 @@ from phantomdb.query.sessions.session import RETRY_TIMEOUT_S
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
-    from phantomdb.query.repetition import Repetition
     from phantomdb.query.sessions.session import Session
+    from phantomdb.query.state.repetition import Repetition
 
 T = TypeVar("T")
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from phantomdb.core.storage.transactions import Isolation
-from phantomdb.query.sessions.settings import SettingsMark, SettingsSnapshot
+from phantomdb.query.state.settings import SettingsMark, SettingsSnapshot
 
 if TYPE_CHECKING:
     from phantomdb.query.sessions.session import Session

@@ -13,7 +13,7 @@ from phantomdb.query import context
 
 if TYPE_CHECKING:
     from phantomdb.query.executors.rows.paused import Check
-    from phantomdb.query.sessions.routines import CallingSession
+    from phantomdb.query.state.routines import CallingSession
     from phantomdb.query.tables.rows import RowTransaction
 
 T = TypeVar("T")

@@ -26,9 +26,9 @@ from phantomdb.query._ext.values.field_path import FieldMismatch
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import IntegrityViolation, QueryError, ReadOnlyTransaction
-from phantomdb.query.repetition import Repetition, StaleRows
+from phantomdb.query.execution.session_state import SessionState
 from phantomdb.query.sessions import definitions
-from phantomdb.query.sessions.state import SessionState
+from phantomdb.query.state.repetition import Repetition, StaleRows
 from phantomdb.query.support.budgets import charged_to, explained
 from phantomdb.query.support.cancellation import Cancellation
 

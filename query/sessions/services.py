@@ -25,8 +25,8 @@ from phantomdb.query.errors import (
     UndefinedTable,
     WrongObjectType,
 )
+from phantomdb.query.execution.session_state import SessionState
 from phantomdb.query.roles import Role
-from phantomdb.query.sessions.state import SessionState
 from phantomdb.query.tables.rows import RowTransaction
 
 

@@ -35,29 +35,29 @@ from phantomdb.query.errors import (
     QueryError,
     UniqueViolation,
 )
-from phantomdb.query.execution import Executor
-from phantomdb.query.fast.prepared import PreparedQueries
+from phantomdb.query.execution.plan_cache import PreparedQueries
+from phantomdb.query.execution.session_state import OpenDatabase, SessionState
+from phantomdb.query.execution.statements import Executor
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import MODIFIES, SCANS, WRITES, facts
-from phantomdb.query.repetition import Repetition
 from phantomdb.query.roles import CLAIMS, OWNER, AnyRole, Role
 from phantomdb.query.sessions import definitions
-from phantomdb.query.sessions.earlier_view import as_statement
-from phantomdb.query.sessions.routines import SessionRoutines, SettingsOnDemand
 from phantomdb.query.sessions.runner import RETRY_TIMEOUT_S, StalePlan, StatementRunner
 from phantomdb.query.sessions.services import SessionLocks, SessionSequences
-from phantomdb.query.sessions.state import OpenDatabase, SessionState
-from phantomdb.query.sessions.transaction_state import Savepoint, run_after_commit
+from phantomdb.query.state.earlier_view import as_statement
+from phantomdb.query.state.repetition import Repetition
+from phantomdb.query.state.routines import SessionRoutines, SettingsOnDemand
+from phantomdb.query.state.transaction_state import Savepoint, run_after_commit
 from phantomdb.query.support.budgets import charged_to
 from phantomdb.query.support.long_calls import cancel_fast
 from phantomdb.query.support.nesting import with_free_stack
 
 if TYPE_CHECKING:
-    from phantomdb.query.access.guard import Guarded
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.work import Change, PutOff
+    from phantomdb.query.enforcement.guard import Guarded
     from phantomdb.query.executors.rows.paused import LazyRows
-    from phantomdb.query.live.hub import ChangeStream
+    from phantomdb.query.feeds.hub import ChangeStream
     from phantomdb.query.planning.slices import Part
     from phantomdb.query.plugins.services import Interpreter
     from phantomdb.query.result import Result, Row, RowStream
@@ -161,16 +161,16 @@ class Session(SessionState):
         if self.transaction_state.is_admins:
             self.executor = self._unguarded
         else:
-            self.executor = self._guarded = self._guarded or _access("executor").GuardedExecutor(self._unguarded)
+            self.executor = self._guarded = self._guarded or _enforcement("executor").GuardedExecutor(self._unguarded)
 
     def _configuration(self) -> statement_context.Configuration:
         return self.configuration or SettingsOnDemand(self)
 
     def guard(self, rows: RowTransaction) -> RowTransaction:
-        """The rows as the session's role may use them (query/access/rows.py)."""
+        """The rows as the session's role may use them (query/enforcement/rows.py)."""
         if self.identity.limited_rights(rows.catalog) is None:
             return rows
-        guarded: RowTransaction = _access("rows").GuardedRows(self, rows.unguarded)
+        guarded: RowTransaction = _enforcement("rows").GuardedRows(self, rows.unguarded)
         return guarded
 
     @property
@@ -208,12 +208,12 @@ class Session(SessionState):
         self.engine.store.check_usable()  # a forked child would wait for its parent's locks
         ids = None if tables is None else list(map(id_of, tables))
         if self.identity.role is Role.ADMIN:
-            from phantomdb.query.live import hub as live
+            from phantomdb.query.feeds import hub as live
 
             return live.ChangeStream(self.engine.live, ids, since, timeout_s, has_definitions=has_definitions)
         own = self.another()
         own.settings.statement_timeout_s = self.settings.statement_timeout_s  # for the queries of policies
-        stream: ChangeStream = _access("changes").GuardedChanges(own, ids, since, timeout_s, has_definitions)
+        stream: ChangeStream = _enforcement("changes").GuardedChanges(own, ids, since, timeout_s, has_definitions)
         return stream
 
     def nested(
@@ -602,7 +602,7 @@ class Session(SessionState):
 
     def _hide_values(self, error: QueryError, rows: RowTransaction) -> None:
         if error.detail and (rights := self.identity.limited_rights(rows.catalog)) is not None:
-            _access("rows").hide_values(error, rights, rows.catalog)
+            _enforcement("rows").hide_values(error, rights, rows.catalog)
 
     def end_probe(self, rows: RowTransaction) -> None:
         """Ends a probe() whose rows were read. What the functions of policies have written is committed, as after a
@@ -618,7 +618,7 @@ class Session(SessionState):
 
     def warn(self, text: str) -> None:
         """Adds a warning to the notices of the running statement, once."""
-        from phantomdb.query.notices import warn_once
+        from phantomdb.query.state.notices import warn_once
 
         warn_once(self.notices, text)
 
@@ -833,7 +833,7 @@ class Session(SessionState):
 
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
         """What its role may see of "sessions", "locks", "statements", "traffic", "tls", "memory" or "counts"."""
-        from phantomdb.query.activity.views import Viewer
+        from phantomdb.query.monitoring.views import Viewer
 
         viewer = Viewer(self, catalog)
         views = {"sessions": viewer.activity, "locks": viewer.locks, "statements": viewer.statements}
@@ -871,9 +871,9 @@ class Session(SessionState):
 
 
 @cache
-def _access(module: str) -> ModuleType:
-    """A module of query/access, which a program that is the admin never loads."""
-    return import_module(f"phantomdb.query.access.{module}")
+def _enforcement(module: str) -> ModuleType:
+    """A module of query/enforcement, which a program that is the admin never loads."""
+    return import_module(f"phantomdb.query.enforcement.{module}")
 
 
 def _raise_conflict(_rows: RowTransaction) -> None:

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import SnapshotTooOld
-from phantomdb.query.activity.reports import of_all_nodes
 from phantomdb.query.catalog.keys import CATALOG_PREFIX
 from phantomdb.query.errors import ActiveTransaction, FeatureNotSupported, InvalidParameterValue
+from phantomdb.query.monitoring.reports import of_all_nodes
 
 if TYPE_CHECKING:
+    from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.sessions.session import Session
-    from phantomdb.query.sessions.state import SessionState
     from phantomdb.query.tables.rows import RowTransaction
 
 _IDENTIFIER = re.compile(r"([0-9A-F]{8})-([0-9A-F]{16})")

@@ -20,7 +20,7 @@ from phantomdb.query.tables.rows import RowTransaction, await_visible, cover_val
 if TYPE_CHECKING:
     from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog, Relation
-    from phantomdb.query.sessions.state import SessionState
+    from phantomdb.query.execution.session_state import SessionState
 
 _WRITING = ("update", "delete", "truncate")
 _PRIVILEGES = {Mode.ACCESS_SHARE: ("select", *_WRITING), Mode.ROW_EXCLUSIVE: ("insert", *_WRITING)}

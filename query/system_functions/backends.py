@@ -6,14 +6,14 @@ from typing import TYPE_CHECKING, cast
 
 from phantomdb.query import context
 from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.execution import notifications as sessions
 from phantomdb.query.functions.registry import FunctionKind, Overload, Volatility, register, scalar
-from phantomdb.query.notifications import sessions
 from phantomdb.query.roles import Role
 from phantomdb.query.values import BIGINT, BOOL, INT, OID, TEXT, TIMESTAMPTZ, VOID, array
 
 if TYPE_CHECKING:
-    from phantomdb.query.activity.views import Viewer
-    from phantomdb.query.sessions.state import SessionState
+    from phantomdb.query.execution.session_state import SessionState
+    from phantomdb.query.monitoring.views import Viewer
     from phantomdb.query.tables.rows import RowTransaction
 
 
@@ -30,7 +30,7 @@ def _notify(channel: str | None, payload: str | None) -> str:
 
 
 def _viewer() -> Viewer:
-    from phantomdb.query.activity.views import Viewer
+    from phantomdb.query.monitoring.views import Viewer
 
     session, rows = _caller()
     return Viewer(session, rows.catalog)

@@ -22,15 +22,15 @@ from phantomdb.query.indexes.conditions import Condition
 from phantomdb.query.indexes.method import Search
 from phantomdb.query.indexes.registry import method_of
 from phantomdb.query.indexes.text.bm25 import METHOD, ROW_SCORE, SCORE
-from phantomdb.query.past import begin_at, past_timestamp
 from phantomdb.query.planning.scores import NO_INDEX
 from phantomdb.query.plans import plan
+from phantomdb.query.tables.as_of import begin_at, past_timestamp
 from phantomdb.query.values import BIGINT, DOUBLE, TEXT
 
 if TYPE_CHECKING:
     from phantomdb.query._ext.search.bm25 import ScoredTerm
+    from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.indexes.sharding.asking import InGroups
-    from phantomdb.query.sessions.state import SessionState
     from phantomdb.query.tables.rows import RowTransaction
 
 

@@ -15,7 +15,7 @@ from phantomdb.query.catalog.objects import Function, FunctionParameter
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import FunctionKind, Overload, Volatility, register, scalar
-from phantomdb.query.sessions.routines import SessionRoutines
+from phantomdb.query.state.routines import SessionRoutines
 from phantomdb.query.text_search import vectors
 from phantomdb.query.text_search.rewriting import rewritten
 from phantomdb.query.text_search.vectors import WEIGHT_SHIFT, WEIGHTS

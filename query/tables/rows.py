@@ -183,8 +183,8 @@ class RowTransaction(RowsFields):
 
     @property
     def unguarded(self) -> RowTransaction:
-        """All rows, for code that applies the rights of roles itself: query/access/rows.py has the subclass that hides
-        some."""
+        """All rows, for code that applies the rights of roles itself: query/enforcement/rows.py has the subclass that
+        hides some."""
         return self
 
     def sees_all(self, table: Table) -> bool:

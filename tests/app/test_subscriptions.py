@@ -13,8 +13,9 @@ from graphql import GraphQLError
 import phantomdb
 from phantomdb import App, Context, Database, Row
 from phantomdb.errors import GraphqlFailed, ReadOnlyTransaction
-from phantomdb.query import query_executor
-from phantomdb.query.live import hub, reads
+from phantomdb.query.execution import queries as query_executor
+from phantomdb.query.feeds import hub
+from phantomdb.query.live import reads
 from tests.support.waiting import PATIENCE_S
 
 SCHEMA = """

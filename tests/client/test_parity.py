@@ -28,7 +28,7 @@ from phantomdb.frontends.document.cursor import Cursor
 from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.watching import ChangeStream
 from phantomdb.protocol.drivers import BLOCKING
-from phantomdb.query.live.hub import ChangeStream as RowStream
+from phantomdb.query.feeds.hub import ChangeStream as RowStream
 from phantomdb.query.live.queries import LiveQuery
 from phantomdb.query.support.hints import Elsewhere
 

@@ -12,7 +12,7 @@ import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage import transactions
 from phantomdb.core.storage.locks import holder
-from phantomdb.query.execution import Executor
+from phantomdb.query.execution.statements import Executor
 from phantomdb.query.executors.rows import executor
 from phantomdb.query.fragments import changes
 from phantomdb.query.result import Result

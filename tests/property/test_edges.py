@@ -21,8 +21,8 @@ import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.errors import QueryError
+from phantomdb.query.execution.queries import is_handed_back
 from phantomdb.query.functions.registry import FunctionKind
-from phantomdb.query.query_executor import is_handed_back
 from tests.support.query.edges import DEFINITIONS, EDGES, Signature, signatures
 
 pytestmark = pytest.mark.slow

@@ -28,8 +28,8 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.errors import FeatureNotSupported, QueryError
+from phantomdb.query.execution.queries import QueryExecutor
 from phantomdb.query.executors.copies import making, manager
-from phantomdb.query.query_executor import QueryExecutor
 from phantomdb.query.values import Interval
 from phantomdb.query.values.json import write_json
 from tests.support.query.queries import Maker, Query

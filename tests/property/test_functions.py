@@ -22,9 +22,9 @@ from msgspec.structs import replace
 
 from phantomdb.query import context
 from phantomdb.query._ext.kernels.numerics import round_half_away
+from phantomdb.query.arrow import values as arrow_values
 from phantomdb.query.errors import QueryError
 from phantomdb.query.executors.vector import functions
-from phantomdb.query.executors.vector.arrow import values as arrow_values
 from phantomdb.query.executors.vector.lowering.literals import literal
 from phantomdb.query.functions import duckdb_casts, registry
 from phantomdb.query.functions.duckdb_casts import FREE_SCALE

@@ -22,7 +22,7 @@ from phantomdb.protocol._ext.mutex import Mutex
 from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.protocol.answers import Rows
 from phantomdb.protocol.values import codec, packed, unpacked
-from phantomdb.query.executors.vector.arrow.results import ReceivedRows
+from phantomdb.query.arrow.results import ReceivedRows
 
 EDGES = [
     sign * (1 << bits) + offset

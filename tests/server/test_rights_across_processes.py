@@ -6,7 +6,7 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.query.activity import views
+from phantomdb.query.monitoring import views
 from phantomdb.server.cluster.member import Member
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
 from tests.support.server.workers import with_workers

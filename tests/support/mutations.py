@@ -333,7 +333,7 @@ MUTATIONS = {
     ),
     # queries
     "a dropped attempt keeps its rows": Mutation(
-        "query/repetition.py",
+        "query/state/repetition.py",
         "self._dropped_locks.update(dict.fromkeys(self._locks))",
         "pass",
         "tests/frontends/sql/transactions/test_locked_rows.py"
@@ -390,19 +390,19 @@ MUTATIONS = {
         "tests/query/access/test_reach.py::test_the_report_says_where_rights_come_from_and_what_passes_them",
     ),
     "a policy is no barrier to the user's conditions": Mutation(
-        "query/access/guard.py",
+        "query/enforcement/guard.py",
         "        return barrier(\n            plan.Filter(\n",
         "        return (\n            plan.Filter(\n",
         "tests/query/access/test_traps.py::test_conditions_that_fail_never_meet_a_hidden_row",
     ),
     "a feed judges an old row by the memberships after its commit": Mutation(
-        "query/access/changes.py",
+        "query/enforcement/changes.py",
         "as_of=timestamp)",
         "as_of=timestamp + 1)",
         "tests/query/access/test_feeds.py::test_a_commit_that_shows_and_changes_a_row_tells_nothing_of_its_hidden_past",
     ),
     "a feed takes no notice of what the functions of policies read": Mutation(
-        "query/access/visible_rows.py",
+        "query/enforcement/visible_rows.py",
         "watchers or change.table.id in of_functions",
         "watchers",
         "tests/query/access/test_feeds.py::test_a_copy_is_what_a_fresh_query_gives",
@@ -420,7 +420,7 @@ MUTATIONS = {
         "tests/server/test_providers.py::test_weak_keys_and_keys_for_other_work_verify_nothing",
     ),
     "a subscription has the schemas that the server hides": Mutation(
-        "query/sessions/identity.py",
+        "query/state/identity.py",
         "self.exposed_schemas = other.exposed_schemas",
         "pass",
         "tests/server/test_exposure.py::test_subscriptions_have_nothing_of_a_hidden_schema",

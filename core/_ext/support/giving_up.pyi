@@ -1,6 +1,6 @@
 """The exceptions by which a fast path hands its call to the general path, which converts a value or words the error.
 
-A fast path catches these and the database's own errors (query/fast/statements.py has the list). It never
+A fast path catches these and the database's own errors (query/prepared/statements.py has the list). It never
 catches a plain TypeError, ValueError, LookupError or AttributeError: those are faults, and a test must see them.
 """
 

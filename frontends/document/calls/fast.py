@@ -1,6 +1,6 @@
 """The fast path of a collection's calls, which needs neither the catalog nor a Transaction.
 
-It is valid for one version of the catalog, like the direct runs of statements (query/fast/statements.py), which
+It is valid for one version of the catalog, like the direct runs of statements (query/prepared/statements.py), which
 make its writes. A call that it cannot run takes the general path.
 """
 
@@ -17,13 +17,13 @@ from phantomdb.frontends.document.storage.documents import Documents, PlainDocum
 from phantomdb.frontends.document.storage.sizes import check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable, document_table
 from phantomdb.frontends.document.values import Document
+from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query._ext.rows.documents.rows import DOCUMENTS, ROWS
 from phantomdb.query._ext.rows.documents.writer import DocumentWriter
 from phantomdb.query._ext.rows.row_reader import STALE
-from phantomdb.query._ext.rows.runs.statements import RunCounter
 from phantomdb.query._ext.rows.writes import begin as begin_fenced
-from phantomdb.query.fast.statements import direct_run
 from phantomdb.query.indexes.keys import OrderedKeys
+from phantomdb.query.prepared.statements import direct_run
 from phantomdb.query.result import Result
 from phantomdb.query.roles import Role
 from phantomdb.query.support.bounded import Bounded

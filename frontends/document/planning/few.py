@@ -22,7 +22,7 @@ from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.storage.documents import Documents, Match, PlainDocuments
-from phantomdb.query.planning.counts import counted
+from phantomdb.query.engine.counts import counted
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.stages.base import Pipeline

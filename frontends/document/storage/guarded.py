@@ -1,4 +1,4 @@
-"""The documents of a table in which rules limit the session's role (query/access/rows.py).
+"""The documents of a table in which rules limit the session's role (query/enforcement/rows.py).
 
 A hidden row is no document, and a hidden column no field. The policies are tested before the filter, which may fail or
 take long. A call that would scan everything asks the planner for the visible rows, so an index serves the policy.
@@ -14,8 +14,8 @@ from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
 from phantomdb.query.access.rights import denied
-from phantomdb.query.access.rows import GuardedRows, hide_values
 from phantomdb.query.catalog.dependencies import index_columns_of
+from phantomdb.query.enforcement.rows import GuardedRows, hide_values
 from phantomdb.query.errors import QueryError
 from phantomdb.query.plans import plan
 from phantomdb.query.values import BYTES

@@ -21,7 +21,7 @@ from phantomdb.frontends.document.storage.tables import document_table
 from phantomdb.query._ext.rows.large_values.reading import stored_size
 from phantomdb.query.access.rights import denied
 from phantomdb.query.catalog.objects import IndexState
-from phantomdb.query.planning.counts import counted
+from phantomdb.query.engine.counts import counted
 from phantomdb.query.tables.capped import CappedLog
 
 if TYPE_CHECKING:

@@ -8,8 +8,8 @@ from phantomdb.frontends.document.storage.documents import Documents, PlainDocum
 from phantomdb.frontends.document.storage.tables import document_table
 
 if TYPE_CHECKING:
-    from phantomdb.query.access.rows import GuardedRows
     from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.enforcement.rows import GuardedRows
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.tables.rows import RowTransaction
 

@@ -61,7 +61,7 @@ from phantomdb.query._ext.wire.json_writer import (
 )
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import FeatureNotSupported
-from phantomdb.query.live.hub import ChangeStream
+from phantomdb.query.feeds.hub import ChangeStream
 from phantomdb.query.live.queries import LiveUpdate
 from phantomdb.query.plans import plan
 from phantomdb.query.tables.rows import HIDDEN

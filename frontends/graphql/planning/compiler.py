@@ -219,7 +219,7 @@ class RowSource:
             return plan.ViewScan(relation.id, shown, self.compiler.as_of)
         schema, query = self.compiler.schema, relation.query_to_run()
         if schema.catalog.has_roles:
-            from phantomdb.query.access.guard import guard_for_views, is_of_roles
+            from phantomdb.query.enforcement.guard import guard_for_views, is_of_roles
 
             if is_of_roles(relation):
                 query = guard_for_views(schema.catalog, schema.rights.role).query_of(relation)

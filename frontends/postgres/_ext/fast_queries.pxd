@@ -1,7 +1,7 @@
 # Known statements; see fast_queries.pyx.
 cimport cython
 
-from phantomdb.query._ext.rows.result_fields cimport ResultFields
+from phantomdb.query._ext.result.fields cimport ResultFields
 from phantomdb.frontends.sql._ext.shapes cimport Shape
 from phantomdb.query._ext.wire.field_reader cimport ValueReader
 from phantomdb.query._ext.wire.field_writer cimport RowWriter

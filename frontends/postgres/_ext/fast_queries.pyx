@@ -17,7 +17,7 @@ from libc.string cimport memchr, memcmp, memcpy
 import re
 from functools import partial
 
-from phantomdb.query._ext.rows.result_fields cimport recycle
+from phantomdb.query._ext.result.fields cimport recycle
 from phantomdb.core._ext.support.work_limit cimport limit_work
 from phantomdb.core._ext.support.work_limit import limited
 from phantomdb.query._ext.wire.fields cimport digits_of, grown, load, store

@@ -7,7 +7,7 @@ stand for one.
 """
 cimport cython
 
-from phantomdb.query._ext.rows.result_fields cimport ResultFields
+from phantomdb.query._ext.result.fields cimport ResultFields
 
 from .embedded_runs cimport ExpressionRuns, StatementRuns
 from .frames cimport FOUND, Destination, FrameFields, RowDestination

@@ -54,8 +54,8 @@ from phantomdb.query.errors import (
     WrongObjectType,
 )
 from phantomdb.query.functions.registry import overloads
-from phantomdb.query.notices import warning
 from phantomdb.query.roles import OWNER, PUBLIC, Role
+from phantomdb.query.state.notices import warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -15,7 +15,7 @@ from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Database, RoleSetting
 from phantomdb.query.catalog.work import Change
 from phantomdb.query.errors import FeatureNotSupported
-from phantomdb.query.notices import warning
+from phantomdb.query.state.notices import warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -87,7 +87,7 @@ class ChangeBinder:
         if self._view is not None and self._is_guarded and not isinstance(change, plan.Merge):
             change = replace(change, view=self._view.view.id)
         if self._user is not None and not self.queries.names.keeps_views:  # the session will not guard it
-            from phantomdb.query.access.guard import guard_for_views
+            from phantomdb.query.enforcement.guard import guard_for_views
 
             change = guard_for_views(self.queries.names.catalog, self._user).change(change)
         if tables:
@@ -122,7 +122,7 @@ class ChangeBinder:
         found = updatable(names.catalog, view, position)
         if names.runs_as is None or not names.catalog.has_roles:
             return found
-        from phantomdb.query.access.guard import guard_for_views, is_of_roles
+        from phantomdb.query.enforcement.guard import guard_for_views, is_of_roles
 
         if not is_of_roles(view):
             return found

@@ -351,7 +351,7 @@ class FromBinder:
             return query
         if names.runs_as is None:
             return read_through(view, view.query) if view.owned_by else view.query
-        from phantomdb.query.access.guard import guard_for_views, is_of_roles
+        from phantomdb.query.enforcement.guard import guard_for_views, is_of_roles
 
         if is_of_roles(view):
             return guard_for_views(names.catalog, names.runs_as).query_of(view)

@@ -27,7 +27,7 @@ def catalogs(
 ) -> dict[int, Catalog]:
     """Returns the catalogs by the locations of AS OF. `types` and `values`: of the statement's parameters. May raise
     SnapshotTooOld."""
-    from phantomdb.query.past import past_timestamp
+    from phantomdb.query.tables.as_of import past_timestamp
 
     now = utc_now() if session.transaction_state.rows is None else session.transaction_state.rows.now
     queries = QueryBinder(Builder(types), Names(session.catalog, session.name, session.search_path), statement.as_of)

@@ -158,7 +158,7 @@ def bind_drop_database(ddl: DdlContext, node: pg.DropdbStmt) -> None:
 
 def _dropped(database: Database, catalog: Catalog, *, is_forced: bool) -> Change:
     """Raises ObjectInUse if the database has other sessions, unless it `is_forced` to end them."""
-    from phantomdb.query.activity.views import Viewer
+    from phantomdb.query.monitoring.views import Viewer
 
     if (caller := context.caller()) is not None:
         session = caller[0]

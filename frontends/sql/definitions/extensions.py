@@ -22,7 +22,7 @@ from phantomdb.query.errors import (
     UndefinedObject,
     UndefinedSchema,
 )
-from phantomdb.query.notices import warning
+from phantomdb.query.state.notices import warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

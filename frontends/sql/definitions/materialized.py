@@ -12,11 +12,11 @@ from phantomdb.frontends.sql.definitions.steps import Clear, DdlContext, Fill
 from phantomdb.frontends.sql.definitions.tables import bind_create_as
 from phantomdb.frontends.sql.definitions.views import view_definition, with_query_anew
 from phantomdb.frontends.sql.syntax.parse import names_of
-from phantomdb.query.access.guard import guard_for_views
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.dependencies import tables_of
 from phantomdb.query.catalog.objects import Table, View
 from phantomdb.query.catalog.work import Change
+from phantomdb.query.enforcement.guard import guard_for_views
 from phantomdb.query.errors import DependentObjects, FeatureNotSupported
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder

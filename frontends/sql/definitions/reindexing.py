@@ -21,8 +21,8 @@ from phantomdb.query.errors import UndefinedObject, UndefinedTable
 from phantomdb.query.indexes import stems
 from phantomdb.query.indexes.formats import outdated, rebuilt
 from phantomdb.query.indexes.registry import method_of
-from phantomdb.query.notices import warning
 from phantomdb.query.plans import plan
+from phantomdb.query.state.notices import warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

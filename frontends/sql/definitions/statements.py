@@ -63,11 +63,11 @@ from phantomdb.query.errors import (
     UndefinedParameter,
     WrongObjectType,
 )
-from phantomdb.query.notices import Notice
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
 from phantomdb.query.result import Result
 from phantomdb.query.roles import Role
+from phantomdb.query.state.notices import Notice
 from phantomdb.query.tables.row_triggers import fire_for_truncate
 from phantomdb.query.tables.rows import RowTransaction
 from phantomdb.query.values import BIGINT

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from phantomdb.frontends.sql.definitions.alterations import find_index
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of
 from phantomdb.frontends.sql.definitions.steps import DdlContext
-from phantomdb.query.notices import warning
+from phantomdb.query.state.notices import warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg

@@ -36,11 +36,11 @@ from phantomdb.frontends.sql.utility.prepared import prepared_call
 from phantomdb.query import context
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import FeatureNotSupported, InvalidParameterValue
+from phantomdb.query.execution.queries import Profile
 from phantomdb.query.explain.trees import ExplainedNode, Operators, Tree, groups_of, of_rows
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import only_reads
 from phantomdb.query.plans.rewrite import walk
-from phantomdb.query.query_executor import Profile
 from phantomdb.query.result import Result, result_of
 from phantomdb.query.values import JSON, TEXT
 

@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.query.errors import DatatypeMismatch, NoDataFound, QueryError, TooManyRows
-from phantomdb.query.notices import Notice
+from phantomdb.query.state.notices import Notice
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql._ext.frames import FrameFields

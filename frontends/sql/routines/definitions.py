@@ -47,10 +47,10 @@ from phantomdb.query.errors import (
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.query.notices import warning
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
-from phantomdb.query.sessions.settings import checks_in
+from phantomdb.query.state.notices import warning
+from phantomdb.query.state.settings import checks_in
 from phantomdb.query.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
 from phantomdb.query.types.polymorphic import can_deduce, deduced, is_polymorphic, polymorphic, variadic_element
 from phantomdb.query.values import (

@@ -44,7 +44,6 @@ from phantomdb.query.errors import (
     SyntaxFailure,
     UndefinedParameter,
 )
-from phantomdb.query.fast.needs import needs_session
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.planning.routes import FunctionBodies
 from phantomdb.query.plans import plan
@@ -54,6 +53,7 @@ from phantomdb.query.plans.declared_types import declared_row, with_cast_hidden
 from phantomdb.query.plans.evaluate import compile_expression
 from phantomdb.query.plans.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
 from phantomdb.query.plans.rewrite import substitute, transform, walk
+from phantomdb.query.prepared.needs import needs_session
 from phantomdb.query.result import Result
 from phantomdb.query.sessions.session import StalePlan
 from phantomdb.query.values import BIGINT, BOOL, TEXT, Composite, Type, record
@@ -61,8 +61,8 @@ from phantomdb.query.values.coercion import undeclared
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.plan_cache import BoundStatement
+    from phantomdb.query.execution.dependencies import Dependencies
     from phantomdb.query.executors.rows.paused import LazyRows
-    from phantomdb.query.fast.dependencies import Dependencies
 
 KEPT_PLANS = 32  # of one statement: for other search paths, records of other types, and sessions with temporary tables
 NEWEST_PLANS = 4  # of those, which stay when the stored catalog changes, and may serve the new one
@@ -157,7 +157,7 @@ class Plan(PlanFields):
     def may_run_inline(self) -> bool:
         """Whether a server's loop may call `evaluate`."""
         if self._is_brief is None:
-            from phantomdb.query.fast.brevity import is_brief  # only a server asks
+            from phantomdb.query.planning.brevity import is_brief  # only a server asks
 
             self._is_brief = self.expression is None or is_brief(self.expression, is_in_session=True)
         return self._is_brief

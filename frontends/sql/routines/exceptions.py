@@ -20,7 +20,7 @@ from phantomdb.query.errors import (
     StatementCancelled,
     SyntaxFailure,
 )
-from phantomdb.query.notices import Notice
+from phantomdb.query.state.notices import Notice
 from phantomdb.query.values import BIGINT, TEXT, Type
 from phantomdb.query.values.casts import output_text
 

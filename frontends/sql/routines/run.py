@@ -1,6 +1,6 @@
 """Runs functions, procedures, triggers and DO. A body is compiled once, and all sessions of a database share that.
 
-The session is already inside the statement that calls it (query/sessions/routines.py).
+The session is already inside the statement that calls it (query/state/routines.py).
 """
 
 from __future__ import annotations

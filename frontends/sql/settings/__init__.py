@@ -49,7 +49,7 @@ from phantomdb.query.errors import (
 )
 from phantomdb.query.result import Result, result_of
 from phantomdb.query.roles import Role
-from phantomdb.query.sessions.settings import EXTRA_CHECKS, checks_in
+from phantomdb.query.state.settings import EXTRA_CHECKS, checks_in
 from phantomdb.query.values import TEXT, Type
 from phantomdb.query.values.time_zones import canonical_name as canonical_zone
 from phantomdb.query.values.time_zones import name_of_offset
@@ -542,7 +542,7 @@ class SessionConfiguration:
             try:
                 set_value(self._session, name, None)
             except QueryError as error:
-                from phantomdb.query.notices import warning
+                from phantomdb.query.state.notices import warning
 
                 del self.defaults[name]
                 self._warnings.append(warning(f'the stored setting "{name}" is left out: {error}'))
@@ -612,7 +612,7 @@ def options_of(nodes: list[pg.Node], known: Container[str], statement: str) -> d
 
 
 def _outside_transaction(what: str) -> str:
-    from phantomdb.query.notices import warning
+    from phantomdb.query.state.notices import warning
 
     return warning(f"{what} can only be used in transaction blocks", "25P01")
 

@@ -32,7 +32,7 @@ from phantomdb.query.plans.builder import decimal_type
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.query.sessions.settings import Scope
+    from phantomdb.query.state.settings import Scope
     from phantomdb.query.values.casts import Caster
 
 Constant = int | Decimal | str | bool | None  # as sql_text reads it from a text

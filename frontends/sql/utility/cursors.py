@@ -33,13 +33,13 @@ from phantomdb.query.errors import (
     UndefinedCursor,
 )
 from phantomdb.query.executors.rows.paused import LazyRows
+from phantomdb.query.executors.stored_rows import StoredRows
+from phantomdb.query.memory.workspace import Workspace
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.declared_types import declared_row
 from phantomdb.query.result import Result, Row, RowStream, result_of
-from phantomdb.query.result.stored import StoredRows
 from phantomdb.query.values import Composite, Type, record
 from phantomdb.query.values.coercion import undeclared
-from phantomdb.query.workspace import Workspace
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.plan_cache import BoundStatement

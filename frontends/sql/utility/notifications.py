@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.syntax.parse import Statement
-from phantomdb.query.notifications.sessions import listen, notify, unlisten
+from phantomdb.query.execution.notifications import listen, notify, unlisten
 from phantomdb.query.result import Result
 
 

@@ -25,9 +25,9 @@ from phantomdb.query.errors import (
     UndefinedObject,
     WrongObjectType,
 )
-from phantomdb.query.notices import warning
 from phantomdb.query.result import Result
 from phantomdb.query.roles import Role
+from phantomdb.query.state.notices import warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -212,7 +212,7 @@ def _vacuum(sql: BaseSqlSession, _statement: Statement, node: pg.VacuumStmt, _pa
     names = sql.names()
     tables = [_vacuumed(names, item["VacuumRelation"]) for item in node.get("rels", ())]
     if not is_vacuum or is_true(options.get("analyze", "off"), "analyze"):
-        from phantomdb.query.planning.analyze import analyze
+        from phantomdb.query.maintenance.analyze import analyze
 
         schemas = names.catalog.schemas(names.database.id)
         rights = sql.session.identity.limited_rights(names.catalog)

@@ -11,7 +11,7 @@ from starlette.responses import Response
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.query.roles import Role
-from phantomdb.query.sessions.identity import require
+from phantomdb.query.state.identity import require
 from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 

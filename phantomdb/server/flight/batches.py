@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 import pyarrow as pa
 
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.query.arrow import columns as values
 from phantomdb.query.errors import NumericTooWide
-from phantomdb.query.executors.vector import values
 from phantomdb.query.values import Kind, Type
 
 if TYPE_CHECKING:

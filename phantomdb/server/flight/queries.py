@@ -23,7 +23,7 @@ from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.protocol import flight_sql
 from phantomdb.query.errors import InsufficientPrivilege, InvalidCursorState
-from phantomdb.query.fast.prepared import PreparedQuery
+from phantomdb.query.execution.plan_cache import PreparedQuery
 from phantomdb.query.fragments.parts import groups_with_parts
 from phantomdb.query.planning import slices
 from phantomdb.query.plans import plan

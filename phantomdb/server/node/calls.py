@@ -56,7 +56,7 @@ from phantomdb.protocol.values import unpacked
 from phantomdb.query.errors import StatementCancelled, UndefinedCursor
 from phantomdb.query.result import Result
 from phantomdb.query.roles import Role, role_named
-from phantomdb.query.sessions.identity import require
+from phantomdb.query.state.identity import require
 from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.cluster.request_term import Effects
@@ -75,7 +75,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
     from phantomdb.core.storage.term import Term
     from phantomdb.core.storage.timestamps import AsOf
-    from phantomdb.query.sessions.settings import SettingsSnapshot
+    from phantomdb.query.state.settings import SettingsSnapshot
     from phantomdb.query.support.shortcuts import Reason
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState

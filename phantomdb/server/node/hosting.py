@@ -13,10 +13,10 @@ from phantomdb.core.storage.locks import advisory
 from phantomdb.core.storage.term import LOST
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.query.activity.messages import Tls
-from phantomdb.query.activity.reports import of_all_nodes
 from phantomdb.query.errors import StatementCancelled, TooManyConnections, UndefinedDatabase
+from phantomdb.query.monitoring.reports import of_all_nodes
 from phantomdb.query.roles import Role
-from phantomdb.query.sessions.partial_commits import note_partial_commit
+from phantomdb.query.state.partial_commits import note_partial_commit
 from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 from phantomdb.query._ext.rows.spilling.holding import size_of
-from phantomdb.query.result.portions import STEP_ROWS, portion
+from phantomdb.query.memory.portions import STEP_ROWS, portion
 
 T = TypeVar("T")
 PAGE_BYTES = 8 << 20  # of a part of a portion whose items have suddenly got wider

@@ -48,7 +48,7 @@ from phantomdb.server.node.receipt_store import (
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.query.sessions.session import Session
-    from phantomdb.query.sessions.settings import SettingsSnapshot
+    from phantomdb.query.state.settings import SettingsSnapshot
     from phantomdb.server.cluster.request_term import Effects
 
 WINDOW_MAX = 100  # unanswered calls that a client may have to repeat

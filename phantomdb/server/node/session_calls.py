@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from phantomdb.embedded.database import Database
     from phantomdb.embedded.transactions import Transaction
     from phantomdb.query.sessions.session import Session
-    from phantomdb.query.sessions.transaction_state import Savepoint
+    from phantomdb.query.state.transaction_state import Savepoint
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.receipts import Receipts
 

@@ -19,7 +19,7 @@ from phantomdb.query.values.outputs import document_rows
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.frontend import SqlSession
-    from phantomdb.query.fast.statements import Prepared
+    from phantomdb.query.prepared.statements import Prepared
     from phantomdb.query.result import Result
 
 TEXTS_MAX = 1000  # that a connection may refer to by number; and that it runs inline

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.support.stopping import step_aside
-from phantomdb.query.sessions.pipelining import Pipeline, settle
+from phantomdb.query.state.pipelining import Pipeline, settle
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore

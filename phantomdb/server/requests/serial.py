@@ -1,5 +1,5 @@
 """Serial execution with group commit, as in H-Store: short transactions run one after the other, so they neither
-conflict nor fight for the GIL, and one sync serves them all (query/sessions/pipelining.py).
+conflict nor fight for the GIL, and one sync serves them all (query/state/pipelining.py).
 
     event loop    reads requests | waits for the slice | reads, answers | waits | ...
     a thread                     | job, job, job       | sync ... answers

@@ -6,7 +6,7 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.query.roles import Role
-from phantomdb.query.sessions.identity import require
+from phantomdb.query.state.identity import require
 from phantomdb.server.routes.declared import SAFE
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 from phantomdb.server.users.report import AccessReport, access_report

@@ -13,9 +13,9 @@ from phantomdb.query.catalog.objects import Database, Policy, Schema, Table, Vie
 from phantomdb.query.catalog.references import path_of, relations_from
 from phantomdb.query.catalog.system.definitions import index_definition, predicate_of, trigger_definition
 from phantomdb.query.catalog.system.written import default_of, index_part
+from phantomdb.query.engine.counts import row_count
 from phantomdb.query.functions.text.quoting import quote_ident
 from phantomdb.query.indexes.searchable import searchables
-from phantomdb.query.planning.counts import row_count
 from phantomdb.query.values.json_outputs import encode
 from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.declared import Traits

@@ -1,4 +1,4 @@
-"""What roles can reach (query/access/reach.py), and what of that a server offers to its users.
+"""What roles can reach (query/enforcement/reach.py), and what of that a server offers to its users.
 
 The routes of an object are asked of the frontends. `phantomdb access` and GET /access show this report.
 """
@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.query.access.reach import Reach, reach_of
 from phantomdb.query.access.roles import require_role
 from phantomdb.query.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table
+from phantomdb.query.enforcement.reach import Reach, reach_of
 from phantomdb.query.roles import BUILT_IN, OWNER, PUBLIC, Role, role_named
 from phantomdb.server.routes.databases import admits_users, prefix_of
 from phantomdb.server.users.exposure import COLLECTIONS, GRAPHQL, Exposure

@@ -5,7 +5,7 @@ from typing import Any, final
 
 from phantomdb.query._ext.rows.row_expressions import RowExpression
 from phantomdb.query.context import StatementContext
-from phantomdb.query.sessions.state import SessionState
+from phantomdb.query.execution.session_state import SessionState
 
 def note_functions(session: SessionState) -> None:
     """Updates the session's scope after a change of the Python functions. Any thread may call this."""

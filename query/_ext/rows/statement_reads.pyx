@@ -3,7 +3,7 @@
 All parts of a statement see the tables as they were when it began. While a scan reads, the transaction's write set is
 exchanged for a view that shares the index of the writes, and counts those of the statement as rolled back. Nothing may
 write below such a scan, so subqueries and users' functions stand above it (query/executors/rows/changes.py). A STABLE
-function has such a view for the time of its call (query/sessions/earlier_view.py), and a cursor whenever it
+function has such a view for the time of its call (query/state/earlier_view.py), and a cursor whenever it
 computes more rows (query/executors/rows/paused.py).
 """
 cimport cython

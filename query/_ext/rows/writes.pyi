@@ -5,7 +5,7 @@ from typing import Any, TypeVar
 
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.query.sessions.state import Commits, SessionState
+from phantomdb.query.execution.session_state import Commits, SessionState
 
 _T = TypeVar("_T")
 

@@ -28,7 +28,7 @@ from phantomdb.query.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCAL
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
-    from phantomdb.query.executors.copies.host import Host
+    from phantomdb.query.executors.host import Host
     from phantomdb.query.executors.vector.connections import DuckConnection
     from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.query.tables.layout import TableLayout

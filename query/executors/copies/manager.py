@@ -32,8 +32,8 @@ from phantomdb.query.executors.copies.copy import ColumnCopy, Records
 from phantomdb.query.executors.copies.lookups import LookupColumns
 
 if TYPE_CHECKING:
-    from phantomdb.query.executors.copies.host import Host
     from phantomdb.query.executors.copies.making import Making
+    from phantomdb.query.executors.host import Host
     from phantomdb.query.executors.vector.connections import DuckConnection
     from phantomdb.query.plans.plan import Source
 

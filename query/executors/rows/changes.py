@@ -28,7 +28,7 @@ from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import COMMON, LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.query.plans.rewrite import outputs, walk
 from phantomdb.query.result import Row
-from phantomdb.query.sessions.earlier_view import as_of_start
+from phantomdb.query.state.earlier_view import as_of_start
 from phantomdb.query.tables.rules import TableRules, rules_of
 
 if TYPE_CHECKING:

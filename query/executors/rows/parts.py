@@ -30,8 +30,8 @@ from phantomdb.query._ext.rows.row_operators import ComputeRows, SubqueryRows
 from phantomdb.query._ext.rows.undecoded import DecodedValue
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.errors import FeatureNotSupported
-from phantomdb.query.executors.rows.constants import CONTAINERS, copy_of, may_share
 from phantomdb.query.plans import plan
+from phantomdb.query.plans.constants import CONTAINERS, copy_of, may_share
 from phantomdb.query.plans.evaluate import compile_expression
 from phantomdb.query.plans.facts import EFFECTS, MODIFIES, VOLATILE, facts
 from phantomdb.query.values import Kind

@@ -26,10 +26,10 @@ from phantomdb.query.plans.rewrite import walk
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.query.executors.rows.executor import Program, RowPlan
+    from phantomdb.query.executors.stored_rows import StoredRows
+    from phantomdb.query.memory.workspace import Workspace
     from phantomdb.query.result import Row
-    from phantomdb.query.result.stored import StoredRows
     from phantomdb.query.values import Type
-    from phantomdb.query.workspace import Workspace
 
 T = TypeVar("T")
 Check = Callable[[], None] | None  # raises to stop the statement
@@ -162,7 +162,7 @@ class LazyRows:
             self._computing(self._store)
 
     def _store(self, check: Check) -> None:
-        from phantomdb.query.result.stored import StoredRows
+        from phantomdb.query.executors.stored_rows import StoredRows
 
         stream = _Stream(self.names, self.types, self._run, check)
         self._stored, self._rows = StoredRows(stream, self._workspace), []

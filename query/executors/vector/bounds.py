@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
+from phantomdb.query.arrow.columns import has_any_length
 from phantomdb.query.errors import MemoryBudgetExceeded
 from phantomdb.query.executors.vector.connections import DuckConnection, StoredTable, Stream, TableProvider
-from phantomdb.query.executors.vector.values import has_any_length
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import walk
 from phantomdb.query.values import Type, Value

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec import Struct
 
-from phantomdb.query.executors.vector import values as vector_values
+from phantomdb.query.arrow import columns as vector_values
 from phantomdb.query.executors.vector.functions import VectorFunctions
 from phantomdb.query.executors.vector.lowering.plans import InputTable, Lowered
 from phantomdb.query.plans.plan import Expression, Scan, VirtualTable

@@ -34,13 +34,13 @@ from phantomdb.query.executors.vector.lowering.plans import Lowered, lower
 from phantomdb.query.executors.vector.narrowing import narrowed
 from phantomdb.query.executors.vector.results import StorageFailed, VectorResult, is_fatal
 from phantomdb.query.executors.vector.watch import Calls, Watch, Watchdog
+from phantomdb.query.memory.workspace import Workspace
 from phantomdb.query.plans.plan import Query, Sort
 from phantomdb.query.plans.rewrite import walk
 from phantomdb.query.support import interruptible
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.query.values import Value
-from phantomdb.query.workspace import Workspace
 
 if TYPE_CHECKING:
     import duckdb

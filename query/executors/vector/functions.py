@@ -33,6 +33,15 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.query import context
 from phantomdb.query import errors as query_errors
 from phantomdb.query._ext.kernels.numerics import scale_of, scale_of_quotient
+from phantomdb.query.arrow.values import (
+    Convert,
+    arrow_type,
+    decoder,
+    encoder,
+    exact_decimal,
+    have_infinite,
+    require_short_intervals,
+)
 from phantomdb.query.errors import (
     CardinalityViolation,
     DatetimeOutOfRange,
@@ -47,15 +56,6 @@ from phantomdb.query.errors import (
     StatementCancelled,
 )
 from phantomdb.query.executors.vector import zones as vector_zones
-from phantomdb.query.executors.vector.arrow.values import (
-    Convert,
-    arrow_type,
-    decoder,
-    encoder,
-    exact_decimal,
-    have_infinite,
-    require_short_intervals,
-)
 from phantomdb.query.executors.vector.kernels import (
     Kernel,
     cast_kernel,

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.query._ext.kernels.numerics import quotients, variances
 from phantomdb.query._ext.rows.arrow import json_columns
-from phantomdb.query.executors.vector.arrow.values import (
+from phantomdb.query.arrow.values import (
     Convert,
     arrow_type,
     exact_decimal,

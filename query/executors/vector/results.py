@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core.errors import PhantomError, database_closed
-from phantomdb.query.executors.vector import values
-from phantomdb.query.executors.vector.arrow.kept import KeptBatches
-from phantomdb.query.executors.vector.arrow.results import ArrowRows, Row
-from phantomdb.query.executors.vector.arrow.values import require_short_intervals
+from phantomdb.query.arrow import columns as values
+from phantomdb.query.arrow.kept import KeptBatches
+from phantomdb.query.arrow.results import ArrowRows, Row
+from phantomdb.query.arrow.values import require_short_intervals
 from phantomdb.query.executors.vector.bounds import Outgrown
 from phantomdb.query.executors.vector.functions import translate
 from phantomdb.query.plans.plan import Query
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from phantomdb.query.executors.vector.connections import DuckConnection, Holder
     from phantomdb.query.executors.vector.profiles import VectorProfile
     from phantomdb.query.executors.vector.watch import Calls, Watch
-    from phantomdb.query.workspace import Workspace
+    from phantomdb.query.memory.workspace import Workspace
 
 T = TypeVar("T")
 # A reader of Arrow passes on only the text of DuckDB's error.

@@ -18,7 +18,7 @@ import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.storage.documents import RowDocuments
-from phantomdb.query.live import hub
+from phantomdb.query.feeds import hub
 from phantomdb.query.tables import work
 from tests.support.blocks import outside
 from tests.support.waiting import PATIENCE_S, until

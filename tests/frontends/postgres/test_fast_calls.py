@@ -16,7 +16,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
-from phantomdb.query.fast.statements import Prepared
+from phantomdb.query.prepared.statements import Prepared
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.node import brief_waits
 from tests.support.postgresql.wire import (

@@ -12,7 +12,7 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.query.fast.statements import Prepared
+from phantomdb.query.prepared.statements import Prepared
 from phantomdb.query.tables.rows import RowTransaction
 from phantomdb.server.admission.admission import Admission
 from tests.support.postgresql.wire import served

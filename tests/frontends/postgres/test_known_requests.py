@@ -12,7 +12,7 @@ import pytest
 
 import phantomdb
 from phantomdb.frontends.postgres.fast_calls import SCOPES_MAX
-from phantomdb.query.executors.vector.arrow.results import ArrowRows
+from phantomdb.query.arrow.results import ArrowRows
 from phantomdb.server.admission.admission import Admission
 from tests.support.postgresql.wire import FLUSH, SYNC, Wire, bind, close, describe, execute, parse, query, served
 from tests.support.spies import calls_of

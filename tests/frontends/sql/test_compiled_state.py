@@ -12,7 +12,7 @@ import phantomdb
 import phantomdb.dbapi
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.query._ext.rows.rows_fields import RowsFields
-from phantomdb.query.access.rows import GuardedRows
+from phantomdb.query.enforcement.rows import GuardedRows
 from phantomdb.query.errors import UndefinedColumn
 
 pytestmark = pytest.mark.variants("sharded")

@@ -3,8 +3,8 @@
 import pytest
 
 import phantomdb
-from phantomdb.query.activity import views
 from phantomdb.query.errors import QueryError
+from phantomdb.query.monitoring import views
 from tests.support.tables.notes import ids, state_of
 
 

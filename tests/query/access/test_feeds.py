@@ -10,8 +10,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import FeedLost
-from phantomdb.query.access import changes, visible_rows
-from phantomdb.query.live.hub import ChangeStream
+from phantomdb.query.enforcement import changes, visible_rows
+from phantomdb.query.feeds.hub import ChangeStream
 from tests.support.server.served import shared_database
 from tests.support.tables.notes import SUB, ids, user
 

@@ -11,7 +11,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.query.query_executor import QueryExecutor
+from phantomdb.query.execution.queries import QueryExecutor
 from tests.support.tables.notes import SUB, user
 
 SCHEMA = f"""

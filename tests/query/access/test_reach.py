@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.query.access.reach import Privilege, Reached, reach_of
+from phantomdb.query.enforcement.reach import Privilege, Reached, reach_of
 from phantomdb.query.errors import InsufficientPrivilege
 from phantomdb.query.roles import role_named
 from tests.support.server.wallets import WALLETS

@@ -10,9 +10,9 @@ import pytest
 
 import phantomdb
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
-from phantomdb.query.access.reach import reach_of
 from phantomdb.query.catalog import codec
 from phantomdb.query.catalog.newer import newer_part
+from phantomdb.query.enforcement.reach import reach_of
 from phantomdb.query.errors import FeatureNotSupported, InsufficientPrivilege, QueryError
 
 

@@ -12,9 +12,9 @@ import pyarrow as pa
 import pytest
 
 from phantomdb.query import context
+from phantomdb.query.arrow import values as arrow_values
 from phantomdb.query.errors import QueryError
 from phantomdb.query.executors.vector import functions as vector_functions
-from phantomdb.query.executors.vector.arrow import values as arrow_values
 from phantomdb.query.functions import registry
 from phantomdb.query.functions.registry import FunctionKind
 from phantomdb.query.values import (

@@ -15,8 +15,8 @@ import pytest
 import phantomdb
 from phantomdb.core.options import Options
 from phantomdb.core.support import machine, stopping
+from phantomdb.query.arrow.results import ArrowRows
 from phantomdb.query.errors import OutOfQueryMemory
-from phantomdb.query.executors.vector.arrow.results import ArrowRows
 from phantomdb.query.loading import load
 from phantomdb.query.loading.values import Batch
 from phantomdb.query.memory import account

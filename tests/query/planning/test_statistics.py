@@ -11,7 +11,8 @@ import phantomdb
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query import errors as e
 from phantomdb.query.catalog.objects import Table, TableStatistics
-from phantomdb.query.planning import analyze, statistics
+from phantomdb.query.maintenance import analyze
+from phantomdb.query.planning import statistics
 
 
 @pytest.fixture

@@ -227,7 +227,7 @@ def test_a_function_below_deep_routines_sees_the_transaction_of_its_statement(db
 
 
 def test_calls_through_sql_count_against_the_limit_of_nesting(db, monkeypatch):
-    monkeypatch.setattr("phantomdb.query.sessions.call_stack.MAX_DEPTH", 4)
+    monkeypatch.setattr("phantomdb.query.state.call_stack.MAX_DEPTH", 4)
     db.create_function("down", lambda n: n and db.sql("SELECT down(?)", [n - 1]).scalar(), returns=int)
     assert db.sql("SELECT down(3)").scalar() == 0
     with pytest.raises(errors.StatementTooComplex, match="nested 4 deep"):

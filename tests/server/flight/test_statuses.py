@@ -6,7 +6,7 @@ import pytest
 from pyarrow import flight
 
 from phantomdb.core.errors import GroupUnavailable
-from phantomdb.query.sessions.partial_commits import note_partial_commit
+from phantomdb.query.state.partial_commits import note_partial_commit
 from phantomdb.server.flight.port import _as_status
 
 

@@ -62,7 +62,7 @@ def test_each_row_is_in_one_partition(server: Server, key: str, executor: str, m
         f"CREATE TABLE t AS SELECT {key} AS k, n FROM generate_series(1, 300) n; ALTER TABLE t ADD PRIMARY KEY (k, n)"
     )
     if executor == "vector":
-        monkeypatch.setattr("phantomdb.query.query_executor.QueryExecutor._by_rows", lambda *_, **__: None)
+        monkeypatch.setattr("phantomdb.query.execution.queries.QueryExecutor._by_rows", lambda *_, **__: None)
     client = divided(server)
     tickets = client.tickets("SELECT m FROM (SELECT n + 1 AS m FROM t) q WHERE m % 7 > 0")
     assert len(tickets) > 1 and sorted(client.rows(*tickets)) == [(m,) for m in range(2, 302) if m % 7]

@@ -11,7 +11,7 @@ import pytest
 
 import phantomdb
 from phantomdb.frontends.graphql import brief
-from phantomdb.query.fast.prepared import PREPARED_QUERIES
+from phantomdb.query.execution.plan_cache import PREPARED_QUERIES
 from phantomdb.server.requests.execution import Execution
 from tests.support.server.served import Client, served
 from tests.support.server.tokens import NOTES, bearer, key_file, notes, token

@@ -9,8 +9,8 @@ import pytest
 
 import phantomdb
 from phantomdb.frontends.sql.frontend import SqlSession
-from phantomdb.query._ext.rows.runs.statements import DirectRun
-from phantomdb.query.fast.statements import Prepared
+from phantomdb.query._ext.prepared.statements import DirectRun
+from phantomdb.query.prepared.statements import Prepared
 
 TABLES = """
 CREATE TABLE item (id integer PRIMARY KEY, grp integer, code smallint UNIQUE, name varchar(5), price double precision,

@@ -14,7 +14,7 @@ import pyarrow as pa
 import pytest
 
 from phantomdb.query._ext.kernels.numerics import scale_of
-from phantomdb.query.executors.vector import values as vector_values
+from phantomdb.query.arrow import columns as vector_values
 from phantomdb.query.executors.vector.connections import Stream
 from phantomdb.query.executors.vector.executor import VectorExecutor
 from phantomdb.query.functions import registry

@@ -22,8 +22,8 @@ from phantomdb.query.errors import (
     InvalidFunctionDefinition,
     UndefinedFunction,
 )
-from phantomdb.query.notices import warning
 from phantomdb.query.plans.builder import COMPARISONS
+from phantomdb.query.state.notices import warning
 from phantomdb.query.values import Type
 
 if TYPE_CHECKING:

@@ -1,1 +1,1 @@
-"""What each run of a prepared statement repeats: its tests of the session, its read or change, and its result."""
+"""What each run of a prepared query repeats: the test of its plan's age, and the choice of its variant."""

@@ -52,7 +52,7 @@ cdef inline bint may_run(PlanRun plan, rows, double most_cost) noexcept:
 
 
 cdef class PreparedRun:
-    """The runs of a PreparedQuery (query/fast/prepared.py)."""
+    """The runs of a PreparedQuery (query/execution/plan_cache.py)."""
 
     cdef public PlanRun _plan
     cdef public ChangeCounts _changed

@@ -13,8 +13,8 @@ from decimal import Decimal
 from typing import Any
 
 from phantomdb.query._ext.values.timestamps import is_infinite
+from phantomdb.query.arrow.values import exact_decimal, write_document, write_object_id
 from phantomdb.query.errors import NumericTooWide
-from phantomdb.query.executors.vector.arrow.values import exact_decimal, write_document, write_object_id
 from phantomdb.query.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE, duckdb_type
 from phantomdb.query.values import NUMERIC, Interval, Kind, Type
 

@@ -8,7 +8,7 @@ import pytest
 
 import phantomdb
 from phantomdb.frontends.sql.frontend import SqlSession
-from phantomdb.query.fast.prepared import PreparedQuery
+from phantomdb.query.execution.plan_cache import PreparedQuery
 from phantomdb.query.planning import statistics
 
 pytestmark = pytest.mark.variants("sharded")
@@ -43,7 +43,7 @@ def test_a_query_leaves_the_vector_executor_when_its_table_has_shrunk(sql: SqlSe
 def test_a_plan_that_reads_what_it_expects_outlasts_more_changes(
     sql: SqlSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("phantomdb.query.fast.prepared.PROVEN_CHANGES", 50_000)
+    monkeypatch.setattr("phantomdb.query.execution.plan_cache.PROVEN_CHANGES", 50_000)
     query = prepared(sql, "SELECT sum(n) FROM t WHERE a = ?", (1,))
     first = query.row_plan()
     kept = []

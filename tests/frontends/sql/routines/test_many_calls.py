@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.query.sessions.identity import Identity
+from phantomdb.query.state.identity import Identity
 from tests.support.spies import calls_of
 
 TABLES = """

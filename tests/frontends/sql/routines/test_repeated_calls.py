@@ -9,7 +9,7 @@ import pytest
 
 import phantomdb
 from phantomdb.query.plans import repeated_calls
-from phantomdb.query.sessions.routines import SessionRoutines
+from phantomdb.query.state.routines import SessionRoutines
 
 TENANTS = """
 CREATE ROLE member;

@@ -13,7 +13,7 @@ from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.errors import RaisedException, ReadOnlyTransaction, StatementTimeout
 from phantomdb.query.roles import Role
-from phantomdb.query.sessions.transaction_state import TransactionState
+from phantomdb.query.state.transaction_state import TransactionState
 from tests.support.waiting import lock_waiters, until
 
 pytestmark = [pytest.mark.slow, pytest.mark.variants("no-shortcuts", "sharded")]

@@ -9,7 +9,7 @@ import pytest
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.query.errors import ForeignKeyViolation, UniqueViolation
-from phantomdb.query.fast.control import Control
+from phantomdb.query.prepared.control import Control
 
 pytestmark = pytest.mark.variants("sharded")
 

@@ -9,7 +9,7 @@ import pytest
 
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query import errors as e
-from phantomdb.query.result import stored
+from phantomdb.query.executors import stored_rows as stored
 from tests.support.sql.database import sql_database
 
 pytestmark = pytest.mark.variants("compacting")

@@ -23,8 +23,8 @@ from phantomdb.query._ext.rows.arrow.writer import value_bytes
 from phantomdb.query._ext.wire import field_reader
 from phantomdb.query._ext.wire.field_reader import ValueReader, binary_rows, text_rows
 from phantomdb.query._ext.wire.field_writer import Columns, RowWriter
+from phantomdb.query.arrow.columns import as_stored, to_arrow, to_python
 from phantomdb.query.errors import BadFileFormat, DatetimeOutOfRange, QueryError
-from phantomdb.query.executors.vector.values import as_stored, to_arrow, to_python
 from phantomdb.query.result import result_of
 from phantomdb.query.support.encodings import decoded
 from phantomdb.query.values import (

@@ -18,8 +18,8 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import StatementCancelled, StatementTimeout
+from phantomdb.query.execution import plan_cache as prepared
 from phantomdb.query.executors.rows import executor
-from phantomdb.query.fast import prepared
 from phantomdb.query.planning import statistics
 from phantomdb.query.plans import plan
 from phantomdb.query.values import BOOL, BYTES

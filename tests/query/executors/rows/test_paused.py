@@ -14,8 +14,8 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.query import errors as e
+from phantomdb.query.execution import plan_cache as prepared
 from phantomdb.query.executors.rows import paused
-from phantomdb.query.fast import prepared
 
 pytestmark = pytest.mark.slow
 

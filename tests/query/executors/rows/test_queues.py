@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 import phantomdb
-from phantomdb.query.fast import prepared
+from phantomdb.query.execution import plan_cache as prepared
 
 pytestmark = pytest.mark.variants("sharded")
 

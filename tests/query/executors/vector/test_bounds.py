@@ -11,8 +11,8 @@ import pytest
 import phantomdb
 from phantomdb.embedded.database import Database
 from phantomdb.query.errors import MemoryBudgetExceeded
+from phantomdb.query.execution.queries import QueryExecutor
 from phantomdb.query.executors.vector import watch
-from phantomdb.query.query_executor import QueryExecutor
 from phantomdb.query.support.budgets import Budget, run_within
 
 BUDGET_BYTES = 64 << 20

@@ -10,6 +10,7 @@ import pytest
 
 import phantomdb
 from phantomdb.query._ext.rows.arrow import json_columns
+from phantomdb.query.arrow.values import exact_decimal, write_document
 from phantomdb.query.errors import (
     DivisionByZero,
     InvalidParameterValue,
@@ -18,7 +19,6 @@ from phantomdb.query.errors import (
     NumericTooWide,
 )
 from phantomdb.query.executors.vector import functions
-from phantomdb.query.executors.vector.arrow.values import exact_decimal, write_document
 from phantomdb.query.executors.vector.kernels import quotient_kernel
 from phantomdb.query.functions.numbers import formats
 from phantomdb.query.functions.text.duckdb_patterns import match_sql, replace_sql, similar_sql

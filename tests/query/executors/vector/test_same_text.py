@@ -9,7 +9,7 @@ from decimal import Decimal
 import pytest
 
 import phantomdb
-from phantomdb.query.executors.vector.arrow.results import ReceivedRows
+from phantomdb.query.arrow.results import ReceivedRows
 
 pytestmark = pytest.mark.slow
 

@@ -1,0 +1,1 @@
+"""The fields of a result, and the cursor over its rows."""

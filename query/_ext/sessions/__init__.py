@@ -1,1 +1,0 @@
-"""What each statement adds to the statistics of its session."""

@@ -1,0 +1,8 @@
+"""What operators see of the activity of all sessions (docs/operations/monitoring.md).
+
+reports.py   a Report of this node, joined with those of the others
+memory.py    who holds memory
+views.py     what a role may see of these: pg_stat_activity, pg_locks, pg_stat_statements; and its signals
+
+It imports activity, the engine and the state of a session.
+"""
