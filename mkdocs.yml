@@ -104,10 +104,7 @@ nav:
       - operations/cluster.md
       - operations/failures.md
       - operations/sharding.md
-      - operations/sharded-queries.md
-      - operations/routing.md
-      - operations/tenants.md
-      - operations/scaling.md
+      - operations/sharding-reference.md
       - security.md
   - Reference:
       - reference/api.md

@@ -58,7 +58,7 @@ class Host:
         self.folder = network.folder / str(number)
         self._holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec sleep 1d"], stdout=subprocess.PIPE)
         self._holder.stdout.readline()
-        self._enter = ["nsenter", "--net", f"--target={self._holder.pid}"]
+        self.enter = ["nsenter", "--net", f"--target={self._holder.pid}"]
         self._port = f"port{number}"
         run("ip", "link", "add", self._port, "type", "veth", "peer", "name", "eth0", "netns", self._holder.pid)
         run("ip", "link", "set", self._port, "master", "switch", "up")
@@ -68,7 +68,7 @@ class Host:
         self.run("nft", _FILTER)
 
     def run(self, *command: object) -> None:
-        run(*self._enter, *command)
+        run(*self.enter, *command)
 
     def start(self, *options: str) -> None:
         self.launch(*options)
@@ -78,7 +78,7 @@ class Host:
         with self.folder.with_suffix(".log").open("a") as log:
             self.server = subprocess.Popen(
                 [
-                    *self._enter,
+                    *self.enter,
                     sys.executable,
                     "-m",
                     "phantomdb.cli",
