@@ -25,9 +25,9 @@ from phantomdb.cluster.log import State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.options import Options
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.read_only import ReadOnlyStore
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity
@@ -149,8 +149,8 @@ def _identity(directory: str) -> Identity:
     return identity
 
 
-def _opened(directory: str) -> LocalStore:
-    return LocalStore(directory, Options(replicated=True, create=False))
+def _opened(directory: str) -> Store:
+    return Store(directory, Options(replicated=True, create=False))
 
 
 def _survivor(identity: Identity, log: StoreLog) -> Survivor:

@@ -30,7 +30,7 @@ from phantomdb.cluster.store_checkpoints import IncomingCheckpoint, OutgoingChec
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.work import Call
 from phantomdb.core.errors import NotLeader, PhantomError, StorageError
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 
 T = TypeVar("T")
 ROOT = -1  # in place of a group's number
@@ -41,7 +41,7 @@ PROLONG_S = 1.0  # between two extensions of the time that commits wait for a ma
 HELD_BACK_S = 2.0  # a leader tries again more often than this
 logger = logging.getLogger("phantomdb.cluster")
 
-Replace = Callable[[IncomingCheckpoint], LocalStore]
+Replace = Callable[[IncomingCheckpoint], Store]
 Confirmed = Callable[[bool], object]
 
 
@@ -103,7 +103,7 @@ class LocalReplica:
     # ---- for any thread --------------------------------------------------------------------------
 
     @property
-    def store(self) -> LocalStore:
+    def store(self) -> Store:
         """The replica's store. A checkpoint may replace it while this replica does not lead."""
         return self.log.store
 

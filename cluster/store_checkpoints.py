@@ -21,7 +21,7 @@ from phantomdb.core.storage.checkpoint import checkpoint as copy_tables
 from phantomdb.core.storage.file_names import ARRIVING, CURRENT, FORMAT, LEAVING, MANIFEST_NAME, numbered
 from phantomdb.core.storage.manifest import Manifest
 from phantomdb.core.storage.replacement import replace_database
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.store_files import as_file_system
 
 KEY = "KEY"  # in `arriving`: which checkpoint it is
@@ -185,7 +185,7 @@ class IncomingCheckpoint:
             self._open[1].close()
             self._open = None
 
-    def install(self, store: LocalStore) -> None:
+    def install(self, store: Store) -> None:
         """Replace the closed database with the received files, keeping the node's state that StoreLog.sync() has saved.
         The caller then reopens the database and calls StoreLog.renew()."""
         self._files.sync_dir(self._folder)

@@ -14,12 +14,12 @@ import msgspec
 from msgspec import Struct
 
 from phantomdb.cluster._ext.log_positions import LogPositions
-from phantomdb.cluster.locks.leading_table import LeadingTable
+from phantomdb.cluster.leading_table import LeadingTable
 from phantomdb.cluster.log import LogFull, Section, State
 from phantomdb.cluster.members import Members
 from phantomdb.core.errors import DiskFull, StorageError
 from phantomdb.core.storage.replication import save_state
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.term import Term
 
 
@@ -37,14 +37,14 @@ def section_of(index: int, mark: bytes, last: int) -> Section:
 class StoreLog(LogPositions):
     """Implements cluster.log.Log. A separate thread calls sync() whenever `written` is ahead of `synced`."""
 
-    def __init__(self, store: LocalStore) -> None:
+    def __init__(self, store: Store) -> None:
         self._mutex = threading.Lock()
-        self.before_leading: Callable[[LocalStore], object] | None = None  # while it still refuses commits
+        self.before_leading: Callable[[Store], object] | None = None  # while it still refuses commits
         self.expects_claims = False  # for the lock table of each term
         self.on_refusal: Callable[[StorageError], object] = lambda _error: None  # before each LogFull
         self._take(store)
 
-    def _take(self, store: LocalStore) -> None:
+    def _take(self, store: Store) -> None:
         if store.replica is None:
             raise ValueError("the store was not opened with replicated=True")
         self.store, self.replica = store, store.replica
@@ -52,7 +52,7 @@ class StoreLog(LogPositions):
         saved = store.tree.node_state
         self._state = msgspec.msgpack.decode(saved, type=State) if saved else State()
 
-    def renew(self, store: LocalStore) -> None:
+    def renew(self, store: Store) -> None:
         """Continue with `store`, opened after a checkpoint has replaced the database (store_checkpoints.py)."""
         with self._mutex:
             written, state = self.written, self._state

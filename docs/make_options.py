@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from phantomdb.core.options import Options
+from phantomdb.core.storage.options import Options
 from phantomdb.server import ServerOptions
 
 # For tests and for the server itself. They follow the storage's design, so users get no promise of them.

@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from phantomdb.client.database import RemoteDatabase
     from phantomdb.client.mongo import AsyncMongoClient, MongoClient
     from phantomdb.core.errors import PhantomError, RetryableConflict
-    from phantomdb.core.options import Options
-    from phantomdb.core.options.arguments import OptionArguments
+    from phantomdb.core.storage.options import Options
+    from phantomdb.core.storage.options.arguments import OptionArguments
     from phantomdb.core.version import __version__ as __version__
     from phantomdb.embedded.database import Database
     from phantomdb.embedded.transactions import Transaction
@@ -92,7 +92,7 @@ _MODULES = {
     "Limits": "frontends.graphql.limits",
     "MongoClient": "client.mongo",
     "Multirange": "query.types.ranges.values",
-    "Options": "core.options",
+    "Options": "core.storage.options",
     "PhantomError": "core.errors",
     "Range": "query.types.ranges.values",
     "Result": "query.result",
@@ -118,7 +118,7 @@ def open(
     has it open, CorruptionError when a file is damaged, NewerFormat when a newer version wrote it. A folder that this
     process has open is shared: the last one to close() it closes it.
     """
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
     from phantomdb.embedded.database import Database
 
     chosen = Options.named(options) if options else None

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from phantomdb.app.app import App
     from phantomdb.client.awaited import AsyncDatabase
     from phantomdb.client.awaited.opened import OpenedDatabase
-    from phantomdb.core.options.arguments import OptionArguments
+    from phantomdb.core.storage.options.arguments import OptionArguments
     from phantomdb.embedded.database import Database
     from phantomdb.query.tables.subscription import Subscription
 
@@ -44,7 +44,7 @@ def open(
 ) -> OpenedDatabase:
     """phantomdb.open(), awaited: async with phantomdb.aio.open(...) as db. It has the methods of aio.connect(), and
     runs the statements in threads of this process. `db.embedded` is the blocking Database."""
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
     from phantomdb.embedded.database import Database
 
     open_database = partial(Database, path, Options.named(options) if options else None, database)

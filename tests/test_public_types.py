@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.options import Options
-from phantomdb.core.options.arguments import OptionArguments
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.options.arguments import OptionArguments
 from phantomdb.files.arguments import DialectArguments
 from phantomdb.files.detection.source import Dialect
 

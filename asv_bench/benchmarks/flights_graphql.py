@@ -18,7 +18,7 @@ import msgspec
 from graphql import build_schema, execute, parse, validate
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 
 FLIGHTS = 20_000
 TABLES = """

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 import phantomdb
-from phantomdb.core.options import Durability
+from phantomdb.core.storage.options import Durability
 
 ENTRIES = 200_000
 OPERATIONS = 10_000

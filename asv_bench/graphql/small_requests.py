@@ -12,7 +12,7 @@ import time
 
 import phantomdb
 from asv_bench.support.options import Parser
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 
 SETUP = """
 CREATE TABLE orders (id integer PRIMARY KEY, owner integer NOT NULL, state text, total integer);

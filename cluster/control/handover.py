@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from phantomdb.cluster.control.server import Open, Server
 from phantomdb.cluster.node import Node
+from phantomdb.cluster.tasks import Future
 from phantomdb.cluster.transactions.agent import Agent
 from phantomdb.cluster.transactions.draining import TRANSFER_S
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
-from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import PhantomError
 
 UNNAMED: Open = 0, 0.0  # something that may be open

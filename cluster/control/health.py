@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from phantomdb.cluster.raft import Raft
     from phantomdb.cluster.replica import LocalReplica
     from phantomdb.cluster.transactions.agent import Agent
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 LOOK_S, HURRIED_LOOK_S = 0.5, 0.1  # the second while it waits for the clocks of others, or for its groups to go
 HOLD_S = 5.0  # a fault of a disk lasts so long after its last sign, or leaders would go back and forth
@@ -168,7 +168,7 @@ class Health:
         self.time.update(node.raft.members, newest_commit_ns, is_overdue=now > self._led_since + UNREAD_S)
         self.apply_time(node.log.store)
 
-    def apply_time(self, root: LocalStore) -> None:
+    def apply_time(self, root: Store) -> None:
         """Have the root's store and the process go by the cluster's time."""
         self._host.follow_time(root, self.time.epoch_ns)
 

@@ -17,7 +17,7 @@ from phantomdb.cluster.leader import ChangeRefused, Leader
 from phantomdb.cluster.members import FORMAT_OF_DEMOTION, FORMAT_OF_GROUPS
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Raft
-from phantomdb.cluster.transactions.tasks import Tasks
+from phantomdb.cluster.tasks import Tasks
 from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 

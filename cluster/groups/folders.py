@@ -19,8 +19,8 @@ from msgspec import Struct
 
 from phantomdb.cluster.frames import GroupNumber
 from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument
-from phantomdb.core.filesystems import FileSystemLike
 from phantomdb.core.storage.file_names import CURRENT, GROUP_FOLDERS, GROUPS, REPLACE
+from phantomdb.core.storage.filesystems import FileSystemLike
 from phantomdb.core.storage.store_files import as_file_system
 
 REMOVED = ".removed"

@@ -38,7 +38,7 @@ from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, Phant
 if TYPE_CHECKING:
     from phantomdb.cluster.raft import Raft
     from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 BUSY_S = 0.2  # between turns while something is under way
 HURRY_S = 3.0  # after a new map with a split, whose rows wait for each turn
@@ -444,8 +444,8 @@ class GroupManager:
         self.folders.remove_leftovers()
         self._run(group.number, made, store)
 
-    def _run(self, group: int, made: ReplicaRecord, store: LocalStore) -> None:
-        def reopen(arrival: IncomingCheckpoint) -> LocalStore:
+    def _run(self, group: int, made: ReplicaRecord, store: Store) -> None:
+        def reopen(arrival: IncomingCheckpoint) -> Store:
             nonlocal store
             store.close()
             arrival.install(store)
@@ -517,7 +517,7 @@ class GroupManager:
         return step.after
 
 
-def _is_damage_in(store: LocalStore, error: Exception) -> bool:
+def _is_damage_in(store: Store, error: Exception) -> bool:
     """Return whether the error is about a file of this store. A commit in a group also reads the root, and damage there
     is no reason to give up the group's replica."""
     return isinstance(error, CorruptionError | FileMissing) and (error.path or "").startswith(store.directory)

@@ -17,7 +17,7 @@ from phantomdb.core.storage.snapshots import local_snapshot
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.participant import Participant
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 PREFIX, KEY = 0x6D, b"map"  # b"m"
 Phase = Literal["founding", "rewriting", "spread"]
@@ -131,7 +131,7 @@ def decode(data: bytes | None) -> GroupMap:
         raise CorruptionError(f"the map of the cluster's groups cannot be read: {error}") from None
 
 
-def stored(root: LocalStore) -> bytes | None:
+def stored(root: Store) -> bytes | None:
     """Return the encoded map as this replica of the root has it, or None if there is none."""
     with local_snapshot(root.engine, PREFIX) as snapshot:
         return snapshot.get(KEY)

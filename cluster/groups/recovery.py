@@ -21,11 +21,11 @@ from phantomdb.cluster.groups.map import Group, GroupMap, serial_of
 from phantomdb.cluster.log import State
 from phantomdb.cluster.members import FORMAT_OF_GROUPS, SERIAL_STEP, Members, node_of
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core.options import Options
 from phantomdb.core.storage.checkpoint import copy_file, link_or_copy
 from phantomdb.core.storage.file_names import LOCK, is_ours, numbered
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.sharding.splits import copy_hash_slots, is_unchanged, last_split
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.store_files import as_file_system
 
 SERIAL_GAP = 1000  # above any serial that the lost nodes may have given out unseen
@@ -59,7 +59,7 @@ def found_in(folders: Iterable[Folders]) -> dict[int, FoundReplica]:
     return newest
 
 
-def _hash_slot_count(store: LocalStore, group: int, made: ReplicaRecord) -> tuple[int, int]:
+def _hash_slot_count(store: Store, group: int, made: ReplicaRecord) -> tuple[int, int]:
     """Return how many hash slots the replica owns, and how many it still has in its files."""
     if (split := last_split(store, group)) is None:
         return made.hash_slot_count, made.hash_slot_count
@@ -124,10 +124,8 @@ def take_over(
     folders.remove_leftovers()
 
 
-def _opened(path: str, *, create: bool = False) -> LocalStore:
-    return LocalStore(
-        path, Options(replicated=True, create=create, partitions=HASH_SLOT_COUNT, log_segment_bytes=4 << 20)
-    )
+def _opened(path: str, *, create: bool = False) -> Store:
+    return Store(path, Options(replicated=True, create=create, partitions=HASH_SLOT_COUNT, log_segment_bytes=4 << 20))
 
 
 def _copy(source: str, target: str) -> None:

@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING
 
 from phantomdb.cluster.frames import HASH_SLOT_COUNT
 from phantomdb.core._ext.sharding.state import keep_versions
-from phantomdb.core.options import STORED, Options
 from phantomdb.core.storage import limits
+from phantomdb.core.storage.options import STORED, Options
 from phantomdb.core.storage.shared_threads import SharedThreads
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 
 if TYPE_CHECKING:
-    from phantomdb.core.filesystems import FileSystemLike
-    from phantomdb.core.options import StoredValue
+    from phantomdb.core.storage.filesystems import FileSystemLike
+    from phantomdb.core.storage.options import StoredValue
 
 USUAL_GROUPS = 4  # on one node; divides what cannot change while a store is open
 FILE_BYTES_MIN = 64 << 10
@@ -33,7 +33,7 @@ _AS_THE_ROOT = (
 )
 
 
-class GroupStore(LocalStore):
+class GroupStore(Store):
     def __init__(self, directory: str, options: Options, threads: SharedThreads | None = None) -> None:
         self.shared_threads = threads
         super().__init__(directory, options)
@@ -55,11 +55,11 @@ class GroupStores:
     `root` returns the root's store, which a checkpoint may replace. The caller closes each store that it has opened
     before close()."""
 
-    def __init__(self, root: Callable[[], LocalStore], file_system: FileSystemLike | None = None) -> None:
+    def __init__(self, root: Callable[[], Store], file_system: FileSystemLike | None = None) -> None:
         self._root, self._file_system = root, file_system
         self._threads: SharedThreads | None = None  # a cluster that shards nothing starts none
 
-    def open(self, path: str, *, create: bool = False) -> LocalStore:
+    def open(self, path: str, *, create: bool = False) -> Store:
         """Open a group's store, with the least memory until divide() gives it more.
 
         Every store has a partition for each hash slot, and uses only its own run of them. So a split can pass a
@@ -82,7 +82,7 @@ class GroupStores:
         store.control.set_budgets(options.block_cache_bytes // 64, limits.MIN_MEMTABLE_BYTES, 0, root.transaction_bytes)
         return store
 
-    def divide(self, slot_counts: Mapping[LocalStore, int], held: Mapping[LocalStore, int]) -> None:
+    def divide(self, slot_counts: Mapping[Store, int], held: Mapping[Store, int]) -> None:
         """Give each store its share of memory and log. `slot_counts` says how many hash slots each group has, and
         `held` how many bytes each store has, the root's included."""
         root = self._root()
@@ -95,7 +95,7 @@ class GroupStores:
         )
         total = sum(held.get(store, 0) + 1 for store in (root, *slot_counts))
 
-        def cache_of(store: LocalStore) -> int:
+        def cache_of(store: Store) -> int:
             return cache_bytes // (2 * len(slot_counts) + 2) + cache_bytes * (held.get(store, 0) + 1) // (2 * total)
 
         root.control.set_budgets(cache_of(root), 0, 0, 0)
@@ -114,7 +114,7 @@ class GroupStores:
             self._threads = None
 
 
-def _of_the_data(root: LocalStore) -> dict[str, StoredValue]:
+def _of_the_data(root: Store) -> dict[str, StoredValue]:
     """Return the stored options that a group takes from the root.
 
     The number of levels is each store's own. Value files are small, since the newest file holds the pieces of finished
@@ -125,7 +125,7 @@ def _of_the_data(root: LocalStore) -> dict[str, StoredValue]:
     }
 
 
-def bytes_of(store: LocalStore) -> int:
+def bytes_of(store: Store) -> int:
     """Return the bytes in the store's tables and memtables, and of the large values that these point to. Raises
     DatabaseClosed if the store is closed."""
     with store.use():

@@ -25,15 +25,15 @@ from phantomdb.core.errors import CorruptionError, PhantomError
 from phantomdb.core.storage.snapshots import local_snapshot
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.tasks import Future
     from phantomdb.cluster.transactions.agent import Agent
-    from phantomdb.cluster.transactions.tasks import Future
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 KEY = b"claims"
 RETRY_S = 0.5  # after a write that was refused
 
 
-def _stored(root: LocalStore) -> dict[int, int]:
+def _stored(root: Store) -> dict[int, int]:
     with local_snapshot(root.engine, PREFIX) as snapshot:
         data = snapshot.get(KEY)
     try:

@@ -13,8 +13,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 from weakref import WeakValueDictionary
 
+from phantomdb.cluster.leading_table import LeadingTable, StandIn
 from phantomdb.cluster.locks import messages
-from phantomdb.cluster.locks.leading_table import LeadingTable, StandIn
 from phantomdb.cluster.locks.messages import Acquire, Enter, OfOwner, Release, Who
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import DatabaseClosed

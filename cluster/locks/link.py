@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, TypeVar
 from phantomdb.cluster._ext.leases import LockLease
 from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.messages import LEASE_S, OfOwner
+from phantomdb.cluster.tasks import Future
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
-from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support import stopping

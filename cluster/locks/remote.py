@@ -21,8 +21,8 @@ from phantomdb.core.storage.term import Term
 
 if TYPE_CHECKING:
     from phantomdb.cluster.replica import LocalReplica
+    from phantomdb.cluster.tasks import Future
     from phantomdb.cluster.transactions.service import Transactions
-    from phantomdb.cluster.transactions.tasks import Future
     from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 
 LOOK_S = 0.04  # between two looks whether the leader is still the same; less than a tick of the node

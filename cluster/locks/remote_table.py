@@ -10,8 +10,8 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Iterator, Mapping
 
+from phantomdb.cluster.leading_table import StandIn, Workers
 from phantomdb.cluster.locks import messages
-from phantomdb.cluster.locks.leading_table import StandIn, Workers
 from phantomdb.cluster.locks.link import Link
 from phantomdb.cluster.locks.messages import Acquire, Enter, Release, Who
 from phantomdb.cluster.transactions.requests import Method

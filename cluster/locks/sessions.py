@@ -10,13 +10,13 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.cluster.leading_table import LeadingTable
 from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.claims import Claims
 from phantomdb.cluster.locks.granting import HANDLERS, GrantedLocks, Handler
-from phantomdb.cluster.locks.leading_table import LeadingTable
 from phantomdb.cluster.locks.messages import LEASE_S, OfOwner, Resume
 from phantomdb.cluster.replica import ROOT
-from phantomdb.cluster.transactions.tasks import Future
+from phantomdb.cluster.tasks import Future
 from phantomdb.core.errors import NotLeader
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from phantomdb.cluster._ext.tasks import Future
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.work import Call
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 
 T = TypeVar("T")
 Pass = Callable[[bool, bool, bool], float]  # see Node.run_pass()
@@ -45,7 +45,7 @@ class Host(Protocol):
     def epoch_ns(self) -> int:
         """Return the machine's time of day less its monotonic time."""
 
-    def follow_time(self, root: LocalStore, epoch_ns: int | None) -> None:
+    def follow_time(self, root: Store, epoch_ns: int | None) -> None:
         """Have the process and the root's commits go by this epoch. With None, commits are stamped just after the
         newest."""
 

@@ -14,7 +14,7 @@ from typing import TypeVar
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.runtime.host import Host
-from phantomdb.cluster.transactions.tasks import Coro, Future, Tasks
+from phantomdb.cluster.tasks import Coro, Future, Tasks
 from phantomdb.core.errors import PhantomError
 
 T = TypeVar("T")

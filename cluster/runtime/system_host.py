@@ -19,15 +19,15 @@ from typing import TypeVar
 
 from phantomdb.cluster._ext.tasks import Future
 from phantomdb.cluster.runtime.host import Pass, Writer
+from phantomdb.cluster.runtime.transport import Transport
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.syncs import LogSyncs
-from phantomdb.cluster.transport import Transport
 from phantomdb.cluster.work import Call, WorkQueue
 from phantomdb.core._ext.sharding.state import set_epoch
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.reserve import free_bytes
 from phantomdb.core.storage.sharding.router import WouldBlock
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.support import clock
 from phantomdb.core.support.events import READABLE, Waker
 
@@ -59,7 +59,7 @@ class SystemHost(WorkQueue):
         before_ns, time_of_day_ns, _ = min(readings, key=lambda reading: reading[2] - reading[0])
         return time_of_day_ns - before_ns
 
-    def follow_time(self, root: LocalStore, epoch_ns: int | None) -> None:
+    def follow_time(self, root: Store, epoch_ns: int | None) -> None:
         set_epoch(root.engine, epoch_ns or 0)
         if epoch_ns is not None:
             clock.follow(epoch_ns)

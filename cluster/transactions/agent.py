@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import count
 
+from phantomdb.cluster.tasks import Tasks
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.draining import Drainer
 from phantomdb.cluster.transactions.horizon import Horizons
@@ -16,7 +17,6 @@ from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.cluster.transactions.serving import ParticipantServer
 from phantomdb.cluster.transactions.splitting import Splitter
 from phantomdb.cluster.transactions.sweeping import OutcomeSweeper
-from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.cluster.transactions.timestamp_oracle import TimestampOracle
 from phantomdb.cluster.transactions.watching import CommitWatcher

@@ -16,6 +16,7 @@ from contextlib import suppress
 from typing import TypeVar
 
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Future, Tasks
 from phantomdb.cluster.transactions import messages
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.messages import (
@@ -35,7 +36,6 @@ from phantomdb.cluster.transactions.messages import (
     TimestampGrant,
 )
 from phantomdb.cluster.transactions.requests import Method, NoAnswer, Requests, report
-from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.cluster.transactions.timestamp_oracle import TimestampOracle
 from phantomdb.core.errors import (

@@ -18,8 +18,8 @@ from typing import TypeVar
 from phantomdb.cluster.groups.reconciler import Leave
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
+from phantomdb.cluster.tasks import Coro, Tasks
 from phantomdb.cluster.transactions.leadership import READY_S, Leadership, Leaderships
-from phantomdb.cluster.transactions.tasks import Coro, Tasks
 from phantomdb.core.errors import PhantomError
 
 T = TypeVar("T")

@@ -13,13 +13,13 @@ from __future__ import annotations
 from contextlib import suppress
 
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Tasks
 from phantomdb.cluster.transactions import messages
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
 from phantomdb.cluster.transactions.messages import Horizon
 from phantomdb.cluster.transactions.requests import Requests, report
-from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.core._ext.sharding.state import keep_versions, oldest_snapshot
 from phantomdb.core.errors import NotLeader, PhantomError

@@ -7,9 +7,9 @@ from math import inf
 from typing import TypeVar
 
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Tasks
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.requests import Elsewhere, Later, Method, NoAnswer, Requests
-from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError
 
 Q = TypeVar("Q")

@@ -9,9 +9,9 @@ from typing import TypeVar
 
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.replica import LocalReplica
+from phantomdb.cluster.tasks import Future, Tasks
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.requests import Elsewhere, NoAnswer
-from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.core.storage.sharding.participant import Participant
 
 T = TypeVar("T")

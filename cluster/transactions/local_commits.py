@@ -22,8 +22,8 @@ from functools import partial
 from phantomdb.cluster._ext.commit_queues import Appended, Batch, CommitQueue, CommitQueues
 from phantomdb.cluster.faults import STORE_ERRORS
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Coro, Future
 from phantomdb.cluster.transactions.agent import Agent
-from phantomdb.cluster.transactions.tasks import Coro, Future
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.router import NeedsGrant, NotNow
 

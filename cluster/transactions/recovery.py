@@ -10,13 +10,13 @@ from __future__ import annotations
 from collections import defaultdict
 from contextlib import suppress
 
+from phantomdb.cluster.tasks import Future, Tasks
 from phantomdb.cluster.transactions import messages
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.messages import CheckOutcome, Open, coordinator_of
 from phantomdb.cluster.transactions.requests import Requests, report
 from phantomdb.cluster.transactions.serving import ParticipantServer
-from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.core.errors import PhantomError
 
 LOOK_S = 0.4  # a transaction that is seen at two looks in a row is asked about

@@ -22,7 +22,7 @@ import msgspec
 from msgspec import Raw, Struct
 
 from phantomdb.cluster.pieces import PIECE_BYTES
-from phantomdb.cluster.transactions.tasks import Coro, Future, Tasks
+from phantomdb.cluster.tasks import Coro, Future, Tasks
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError
 
 Q = TypeVar("Q")

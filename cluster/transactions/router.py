@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import TypeVar
 
+from phantomdb.cluster import tasks
 from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.groups.map import GroupMap
 from phantomdb.cluster.locks.remote import RemoteTerm
 from phantomdb.cluster.replica import ROOT
-from phantomdb.cluster.transactions import tasks
 from phantomdb.cluster.transactions.coordinator import Attempt
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.messages import Moved
@@ -29,7 +29,7 @@ from phantomdb.core.storage.sharding.router import (
     WorkByGroup,
     WouldBlock,
 )
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.support import stopping
 
 T = TypeVar("T")
@@ -49,7 +49,7 @@ class ClusterRouter:
         self.local = agent.local_intents.participant
         agent.serving.on_met = self._announce
 
-    def attach(self, root: LocalStore) -> None:
+    def attach(self, root: Store) -> None:
         """Make this the router of the root's store, which has just been opened."""
         routing.attach(root, self)
 

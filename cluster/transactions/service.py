@@ -15,10 +15,10 @@ from phantomdb.cluster.groups import map as maps
 from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.groups.map import Group, GroupMap
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Coro, Future
 from phantomdb.cluster.transactions.agent import Agent
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.requests import Handler, Method, NoAnswer, report
-from phantomdb.cluster.transactions.tasks import Coro, Future
 from phantomdb.cluster.transactions.timestamp_grants import CATCH_UP_S
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.support import stopping

@@ -12,6 +12,7 @@ from typing import TypeVar
 
 from phantomdb.cluster.faults import STORE_ERRORS
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Tasks
 from phantomdb.cluster.transactions import messages
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
@@ -34,7 +35,6 @@ from phantomdb.cluster.transactions.messages import (
     snapshot_of,
 )
 from phantomdb.cluster.transactions.requests import Later, Requests, report
-from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.core.errors import DatabaseClosed, GroupUnavailable, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.messages import HAS_INTENTS, decode_part

@@ -10,10 +10,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
+from phantomdb.cluster.tasks import Coro
 from phantomdb.cluster.transactions.draining import Drainer, hold_back_intents
 from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
 from phantomdb.cluster.transactions.serving import ParticipantServer
-from phantomdb.cluster.transactions.tasks import Coro
 from phantomdb.core.errors import PhantomError
 
 

@@ -14,6 +14,7 @@ from itertools import islice, pairwise
 
 from phantomdb.cluster.frames import HASH_SLOT_COUNT
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Tasks
 from phantomdb.cluster.transactions import messages
 from phantomdb.cluster.transactions.horizon import Horizons
 from phantomdb.cluster.transactions.host import AgentHost
@@ -22,7 +23,6 @@ from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.messages import ListPrepared
 from phantomdb.cluster.transactions.requests import report
 from phantomdb.cluster.transactions.serving import SWEPT_KEY, ParticipantServer
-from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.participant import OUTCOMES, Participant
 

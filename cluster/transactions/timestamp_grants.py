@@ -11,10 +11,10 @@ from collections.abc import Callable
 
 from phantomdb.cluster._ext.leases import RootLease
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Future, Tasks
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.messages import GRANT, TimestampGrant
-from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.core.errors import NotLeader, PhantomError
 
 CATCH_UP_S = 4.0  # how long a grant waits for this node's replica of the root

@@ -13,15 +13,15 @@ from __future__ import annotations
 from functools import partial
 
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Future, Tasks
 from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
 from phantomdb.cluster.transactions.messages import GRANT, GrantAnswer, TimestampGrant
 from phantomdb.cluster.transactions.requests import Requests
-from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.core._ext.sharding.batches import decode, encode
 from phantomdb.core._ext.sharding.leading import LeadingEngine
 from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 
 BOUND_KEY = b"mbound"
@@ -40,7 +40,7 @@ class TimestampOracle:
         requests.serve(GRANT, self._answer)
         leaderships.on_begin.append(self._begin)
 
-    def before_leading(self, store: LocalStore) -> None:
+    def before_leading(self, store: Store) -> None:
         """Read the bound of the previous leaders, so that all new timestamps are above it. Called when the root's
         replica is elected, before its store takes commits."""
         engine = LeadingEngine(store.engine, ROOT, leads=False)

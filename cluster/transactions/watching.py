@@ -14,11 +14,11 @@ from msgspec import Struct
 from phantomdb.cluster.frames import GroupNumber
 from phantomdb.cluster.messages import Number
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Tasks
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leaders import Leaders
 from phantomdb.cluster.transactions.leadership import Leaderships
 from phantomdb.cluster.transactions.requests import Method, Requests, report
-from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.core.errors import PhantomError
 

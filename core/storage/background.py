@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
     from phantomdb.core._ext.storage.sstable.table import TableHandle
     from phantomdb.core._ext.storage.tree.compaction import CompactionResult
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
     from phantomdb.core.storage.shared_threads import SharedThreads
     from phantomdb.core.storage.store_files import StoreFiles
 

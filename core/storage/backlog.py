@@ -27,7 +27,7 @@ from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.commits import Commit, Write
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 PAIR_BYTES = 50  # what a write counts besides its key and value
 # The time to read a backlog grows with its square, and a consumer that was forgotten must not hold up all backups.
@@ -41,7 +41,7 @@ class Backlog(NamedTuple):
 
 
 @contextmanager
-def backlog_of(store: LocalStore, until: int) -> Iterator[Backlog]:
+def backlog_of(store: Store, until: int) -> Iterator[Backlog]:
     """What the consumers had not acknowledged at `until`, a snapshot that the caller holds. Inside the block the store
     can be read as of `since`. Consumers that are lost or too far behind are left out, with a warning."""
     since, left = until, max(store.options.consumer_lag_bytes, BACKLOG_BYTES)
@@ -65,7 +65,7 @@ def backlog_of(store: LocalStore, until: int) -> Iterator[Backlog]:
             yield Backlog(since, stack.enter_context(closing(Commits(store, since, MOST_BATCH_BYTES))).until(until))
 
 
-def _room_after(store: LocalStore, after: int, until: int, left: int) -> int:
+def _room_after(store: Store, after: int, until: int, left: int) -> int:
     """What these commits leave of so many bytes. Raises FeedLost if they take more, or cannot be read."""
     with closing(Commits(store, after, MOST_BATCH_BYTES)) as commits:
         for commit in commits.until(until):
@@ -89,7 +89,7 @@ def add_writes(core: TransactionCore, prefix: int, writes: Iterable[Write]) -> N
             keys.put(key, value)
 
 
-def redo(store: LocalStore, backlog: Backlog) -> None:
+def redo(store: Store, backlog: Backlog) -> None:
     """Completes a store of new_store() that has the rows as of `backlog.since`. Afterwards it can be read as of the
     positions of its consumers, and no earlier."""
     _begin_history(store, backlog.since, MAX_U64)
@@ -103,14 +103,14 @@ def redo(store: LocalStore, backlog: Backlog) -> None:
     _begin_history(store, clock_ts(), min(kept, default=MAX_U64))
 
 
-def _begin_history(store: LocalStore, timestamp: int, kept_ts: int) -> None:
+def _begin_history(store: Store, timestamp: int, kept_ts: int) -> None:
     """Makes an empty commit, and refuses reads before it, or before `kept_ts`."""
     store.control.stamp_next(timestamp & ~1)
     store.control.publish_ingest(store.control.reserve_timestamp(), None, None)
     store.control.collectable(0, 0, 0, kept_ts)
 
 
-def copy_with_backlog(source: LocalStore, until: int, prefixes: Iterable[int], target: LocalStore) -> None:
+def copy_with_backlog(source: Store, until: int, prefixes: Iterable[int], target: Store) -> None:
     """Fills a store of new_store() with these keyspaces as of `until`, a snapshot that the caller holds."""
     with backlog_of(source, until) as backlog:
         for prefix in sorted(prefixes):

@@ -17,13 +17,13 @@ from phantomdb.core._ext.storage.disk.files import CREATE, PosixFileSystem
 from phantomdb.core.errors import FileAlreadyExists, StorageError
 from phantomdb.core.storage.file_names import API_KEYS, CURRENT, UNFINISHED, is_ours
 from phantomdb.core.storage.permissions import restrict
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.store_files import as_file_system
 from phantomdb.core.storage.tree import Edit
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk.files import FileSystem
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
 
 OF_NEW_VOLUME = "lost+found"  # a disk that has just been formatted with ext4 has this folder, and counts as empty
 
@@ -84,12 +84,12 @@ def discard(files: FileSystem, target: str) -> None:
         files.sync_dir(target)
 
 
-class _UnfinishedStore(LocalStore):
+class _UnfinishedStore(Store):
     is_being_built = True
 
 
 @contextmanager
-def new_store(target: str, options: Options) -> Iterator[LocalStore]:
+def new_store(target: str, options: Options) -> Iterator[Store]:
     """Inside building(): an empty store for the block to fill, by ingest() and then backups.backlog.redo(). Its clock
     stands before all commits that may be redone."""
     with closing(_UnfinishedStore(target, replace(options, durability="none"))) as store:

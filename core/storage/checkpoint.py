@@ -33,14 +33,14 @@ from phantomdb.core.storage.tree import Edit, TableMeta, Tree, table_meta, value
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.sstable.table import TableHandle
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 COPY_BYTES = 1 << 20  # copied at a time
 # The file system cannot link to another device, cannot link at all, or allows no more links to this file.
 NO_LINK = {errno.EXDEV, errno.EPERM, errno.EOPNOTSUPP, errno.EMLINK}
 
 
-def checkpoint(store: LocalStore, path: str | os.PathLike[str], part: Callable[[Tree], Tree] | None = None) -> None:
+def checkpoint(store: Store, path: str | os.PathLike[str], part: Callable[[Tree], Tree] | None = None) -> None:
     """Creates a database at `path`, which must not exist or must be an empty folder, with everything committed before
     the call. Commits continue meanwhile. `part` makes the copy's tree from the whole, and says where its log begins."""
     files, target = files_of_copies(store), os.path.abspath(os.fspath(path))
@@ -48,12 +48,12 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], part: Callable[[
         take_files(store, files, target, link=True, part=part)
 
 
-def files_of_copies(store: LocalStore) -> FileSystem:
+def files_of_copies(store: Store) -> FileSystem:
     return PosixFileSystem() if store.is_in_memory else store.file_system
 
 
 def take_files(
-    store: LocalStore,
+    store: Store,
     files: FileSystem,
     target: str,
     *,
@@ -86,7 +86,7 @@ def take_files(
 
 
 def _without_later(
-    store: LocalStore, tree: Tree, handles: Mapping[int, TableHandle], as_of_ts: int, files: FileSystem, target: str
+    store: Store, tree: Tree, handles: Mapping[int, TableHandle], as_of_ts: int, files: FileSystem, target: str
 ) -> Tree:
     """The tree without the commits after `as_of_ts`. Only a table with versions from both sides of that timestamp is
     written anew, in `target`."""
@@ -118,7 +118,7 @@ def _without_later(
 
 
 def _share(
-    store: LocalStore,
+    store: Store,
     names: list[str],
     files: FileSystem,
     target: str,
@@ -147,7 +147,7 @@ def _memory_disk(files: FileSystem) -> MemoryDisk | None:
     return files.target if isinstance(files, BridgedFileSystem) and isinstance(files.target, MemoryDisk) else None
 
 
-def _share_in_memory(store: LocalStore, names: list[str], disk: MemoryDisk, target: str) -> None:
+def _share_in_memory(store: Store, names: list[str], disk: MemoryDisk, target: str) -> None:
     try:
         disk.share(store.directory, names, target, _memory_disk(store.file_system))
     except OSError as error:

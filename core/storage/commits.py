@@ -17,7 +17,7 @@ from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.sharding.changes import BATCH_BYTES_MAX, Changes
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 Write = tuple[bytes, bytes | None, bytes | None]  # as feed.Change
 Commit = tuple[int, list[tuple[int, list[Write]]]]  # its timestamp, and its writes by keyspace
@@ -26,7 +26,7 @@ Commit = tuple[int, list[tuple[int, list[Write]]]]  # its timestamp, and its wri
 KEYSPACES: Final = (CATALOG_PREFIX, KV_PREFIX, ROWS_PREFIX)
 
 
-def snapshot_of(store: LocalStore, timestamp: int = 0) -> Snapshot:
+def snapshot_of(store: Store, timestamp: int = 0) -> Snapshot:
     """Opens a snapshot, which keeps the versions of all keyspaces. Timestamp 0 is the present."""
     return KeySpace(store.engine, ROWS_PREFIX).snapshot_at(timestamp)
 
@@ -35,7 +35,7 @@ class Commits:
     """Reads on from the timestamp `after`, and keeps what it has yet to read. Raises FeedLost or SnapshotTooOld if
     that is gone, or if a commit has more than `bytes_max`; after any error it can only be closed."""
 
-    def __init__(self, store: LocalStore, after: int, bytes_max: int | None = None) -> None:
+    def __init__(self, store: Store, after: int, bytes_max: int | None = None) -> None:
         self._store, self._position, bytes_max = store, after, bytes_max or BATCH_BYTES_MAX
         self._root = {prefix: Changes(store, bytes_max) for prefix in KEYSPACES}
         self._ahead: dict[int, tuple[int, list[Write]]] = {}  # read, but later than was asked for

@@ -21,11 +21,11 @@ from phantomdb.core.storage.verification import Verification
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk.files import FileSystem
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 
 def copy_to_folder(
-    store: LocalStore,
+    store: Store,
     path: str | os.PathLike[str],
     since: str | os.PathLike[str] | None = None,
     as_of: AsOf = None,
@@ -40,7 +40,7 @@ def copy_to_folder(
             _verify(store, files, target)
 
 
-def _verify(store: LocalStore, files: FileSystem, target: str) -> None:
+def _verify(store: Store, files: FileSystem, target: str) -> None:
     """Reads the copy back while it is still marked as unfinished, so that a damaged one never opens."""
     verification = Verification(files, target)
     try:
@@ -53,7 +53,7 @@ def _verify(store: LocalStore, files: FileSystem, target: str) -> None:
         ) from None
 
 
-def copy_to_memory(store: LocalStore, folder: str, as_of: AsOf = None) -> MemoryDisk:
+def copy_to_memory(store: Store, folder: str, as_of: AsOf = None) -> MemoryDisk:
     """A new disk in memory that has the copy in `folder`."""
     disk = MemoryDisk()
     disk.make_dir(folder)
@@ -62,7 +62,7 @@ def copy_to_memory(store: LocalStore, folder: str, as_of: AsOf = None) -> Memory
     return disk
 
 
-def _held(store: LocalStore, as_of: AsOf) -> Snapshot | nullcontext[None]:
+def _held(store: Store, as_of: AsOf) -> Snapshot | nullcontext[None]:
     """Returns a snapshot that keeps the versions of that time until the copy has them."""
     if as_of is None:
         return nullcontext()
@@ -79,7 +79,7 @@ def _held(store: LocalStore, as_of: AsOf) -> Snapshot | nullcontext[None]:
 
 
 def _copy(
-    store: LocalStore,
+    store: Store,
     files: FileSystem,
     target: str,
     since: str | os.PathLike[str] | None,

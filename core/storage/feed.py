@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol, cast, runtime_checkable
 from phantomdb.core._ext.storage.feed import FeedCursor
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 MOST_BATCH_BYTES = 2 << 30  # of one commit, in memory: five million small rows
 ROWS_PREFIX = 0x74  # the only keyspace with a feed whose keys may lie in groups
@@ -65,14 +65,14 @@ class RemoteLog(Protocol):
     def remote_feed(self, prefix: int, from_ts: int | None, most_batch_bytes: int, wanted: Wanted) -> Feed: ...
 
 
-def watch(store: LocalStore, prefix: int, from_ts: int | None, timeout_s: float | None) -> Iterator[Batch]:
+def watch(store: Store, prefix: int, from_ts: int | None, timeout_s: float | None) -> Iterator[Batch]:
     """Batches after `from_ts` (None: after now) in commit order; see Database.watch. The feed is complete from this
     call on, not only from the first next()."""
     return batches_of(open_feed(store, prefix, from_ts), timeout_s)
 
 
 def open_feed(
-    store: LocalStore,
+    store: Store,
     prefix: int,
     from_ts: int | None,
     most_batch_bytes: int | None = None,
@@ -99,7 +99,7 @@ def open_feed(
 class _WantedIds:
     """The ids under which the wanted tables keep their rows and what belongs to them, and the id 0 of signs."""
 
-    def __init__(self, store: LocalStore, wanted: Wanted) -> None:
+    def __init__(self, store: Store, wanted: Wanted) -> None:
         self._engine, self._wanted = store.engine, wanted
 
     def __contains__(self, prefix: object) -> bool:
@@ -108,7 +108,7 @@ class _WantedIds:
 
 
 def _own_cursor(
-    store: LocalStore, prefix: int, from_ts: int | None, most_batch_bytes: int, prefixes: Container[bytes] | None
+    store: Store, prefix: int, from_ts: int | None, most_batch_bytes: int, prefixes: Container[bytes] | None
 ) -> FeedCursor:
     while True:
         complete_from_ts = store.log_complete_from_ts

@@ -1,6 +1,6 @@
 """All fixed limits of one node's database, and what depends on each.
 
-core/options has the limits that users may choose. Those here are part of the file formats or of the promise to
+core/storage/options has the limits that users may choose. Those here are part of the file formats or of the promise to
 users, and a test covers each value at its edge. The extensions define those that they enforce.
 """
 

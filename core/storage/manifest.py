@@ -49,7 +49,6 @@ from phantomdb.core.errors import (
     NewerFormat,
     StorageError,
 )
-from phantomdb.core.options import Options
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.file_names import (
     CURRENT,
@@ -61,6 +60,7 @@ from phantomdb.core.storage.file_names import (
     manifest_name,
     numbered,
 )
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFileMeta
 
 MAGIC = b"PHANTMAN"

@@ -34,8 +34,8 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.options import Options
 from phantomdb.core.storage import limits
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.tree import (
     Level,
     Levels,

@@ -21,17 +21,17 @@ from phantomdb.core._ext.storage.disk.folders import take
 from phantomdb.core.errors import DatabaseLocked, FileMissing, PhantomError
 from phantomdb.core.storage.file_names import CURRENT, LOCK, is_ours, numbered
 from phantomdb.core.storage.manifest import require_finished
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.store_files import as_file_system
 from phantomdb.core.support.temporary import TemporaryFolder
 
 if TYPE_CHECKING:
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
 
 _OURS = re.compile(r".*/phantomdb-\w{8}/data")  # the temporary folder, which is gone when an error gets to a caller
 
 
-class ReadOnlyStore(LocalStore):
+class ReadOnlyStore(Store):
     """A store that refuses all writes."""
 
     def __init__(self, directory: str | os.PathLike[str], options: Options) -> None:

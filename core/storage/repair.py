@@ -35,7 +35,6 @@ from phantomdb.core._ext.storage.sstable.writer import write_table
 from phantomdb.core._ext.storage.tree.compaction import write_tables
 from phantomdb.core._ext.storage.value_log.file import ValueFile, unpack_pointer, value_file_header
 from phantomdb.core.errors import CorruptionError, NewerFormat, PhantomError, StorageError
-from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.checkpoint import copy_file, link_or_copy
 from phantomdb.core.storage.file_names import (
@@ -53,12 +52,13 @@ from phantomdb.core.storage.file_names import (
 )
 from phantomdb.core.storage.history import begin_history
 from phantomdb.core.storage.manifest import Manifest, check_format, salvage_records, write_format
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.salvage import DamagedTable, Entry, FileReport, Loss, RepairReport, Tombstone
 from phantomdb.core.storage.tree import Edit, TableMeta, Tree, ValueFileMeta, table_meta, table_properties
 from phantomdb.core.storage.verification import Progress, Verification, operations_of, require_database
 
 if TYPE_CHECKING:
-    from phantomdb.core.filesystems import FileSystemLike
+    from phantomdb.core.storage.filesystems import FileSystemLike
 
 LOST = "lost"
 LARGE_TABLE_BYTES = 256 << 20  # larger ones get larger blocks: a table can number only so many

@@ -33,7 +33,7 @@ from phantomdb.core.storage.tree import Tree, total_bytes
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.replicas.replication import Replica
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
 
 PARTS: Final = 8
 FILES: Final = 3  # that fit into the reserve

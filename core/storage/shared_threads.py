@@ -17,7 +17,7 @@ from phantomdb.core.support.events import Waker
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.control import EngineControl
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
 
 CHECK_S = 5.0  # for work that only time makes due, such as the removal of expired versions
 

@@ -1,4 +1,4 @@
-"""LocalStore: one node's database, from its opening to its end.
+"""Store: one node's database, from its opening to its end.
 
 store_files.py       the engine (Cython) that commits and reads, the manifest, and the tree of tables
 background.py        threads that schedule and run flushes, compactions and log upkeep
@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import ClockWasAhead, NodeFolder, PhantomError
-from phantomdb.core.options import STORED, Options, StoredValue
 from phantomdb.core.storage import picker, stored_options
 from phantomdb.core.storage.background import Background
 from phantomdb.core.storage.file_names import API_KEYS, COLUMN_COPIES, OPTIONS
 from phantomdb.core.storage.limits import FORMAT_VERSION
+from phantomdb.core.storage.options import STORED, Options, StoredValue
 from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.core.storage.store_files import StoreFiles
 from phantomdb.core.storage.stored_options import StoredOptions
@@ -43,7 +43,7 @@ def commit_clock_ts() -> int:
     return clock.unix_ns() // 1_000_000 << LOGICAL_BITS
 
 
-class LocalStore(StoreFiles):
+class Store(StoreFiles):
     """An open database. `allowed_format` returns the newest format of a folder that all nodes of its cluster read."""
 
     shared_threads: SharedThreads | None = None  # None: it has background threads of its own

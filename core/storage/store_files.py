@@ -30,7 +30,6 @@ from phantomdb.core.errors import (
     NodeFolder,
     StorageError,
 )
-from phantomdb.core.options import Options
 from phantomdb.core.storage import limits, reserve
 from phantomdb.core.storage.consumers import stored_positions
 from phantomdb.core.storage.file_names import (
@@ -54,6 +53,7 @@ from phantomdb.core.storage.manifest import (
     require_finished,
     write_format,
 )
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.tree import (
     Edit,
@@ -75,7 +75,7 @@ VALUE_HEADER_BYTES = 32  # of a value file
 
 def as_file_system(value: object) -> FileSystem:
     """Returns the engine's file system for an option's value. None stands for the disk; a Python object with the
-    methods of core/filesystems.py is bridged."""
+    methods of core/storage/filesystems.py is bridged."""
     if value is None or isinstance(value, PosixFileSystem):  # a new one, since it is tied to the folder it locks
         return PosixFileSystem()
     if isinstance(value, BridgedFileSystem):

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core.errors import CorruptionError, InvalidArgument
-from phantomdb.core.options import STORED, Options, StoredValue
 from phantomdb.core.storage.file_names import OPTIONS
+from phantomdb.core.storage.options import STORED, Options, StoredValue
 from phantomdb.core.storage.timestamps import clock_ts
 
 if TYPE_CHECKING:

@@ -30,7 +30,7 @@ from phantomdb.core.storage.locks.table import is_timeout, timed_out
 from phantomdb.core.support.resource import Resource
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.core.storage.term import Term
 
 Isolation = Literal["serializable", "snapshot", "read committed"]
@@ -87,7 +87,7 @@ class KeyTransaction(Resource, KeyTransactionFields):
 
     def __init__(
         self,
-        store: LocalStore,
+        store: Store,
         prefix: int | None,
         isolation: Isolation = "serializable",
         age: int | None = None,

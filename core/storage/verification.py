@@ -45,8 +45,8 @@ from phantomdb.core.storage.manifest import Manifest, check_format, database_exi
 from phantomdb.core.storage.tree import TableMeta, Tree
 
 if TYPE_CHECKING:
-    from phantomdb.core.filesystems import FileSystemLike
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.filesystems import FileSystemLike
+    from phantomdb.core.storage.store import Store
 
 Progress = Callable[[str, int, int], None]  # file, bytes done, bytes in all
 Operation = tuple[int, int, bytes, bytes]  # kind, hash prefix, internal key, value (for a range delete: its stop)
@@ -311,7 +311,7 @@ def verify(
         lock.release()
 
 
-def _check_log_in_use(store: LocalStore, run: Verification) -> None:
+def _check_log_in_use(store: Store, run: Verification) -> None:
     oldest, _ = store.control.oldest_log_segment()
     while True:
         cuts = store.replica.cuts if store.replica is not None else 0
@@ -328,7 +328,7 @@ def _check_log_in_use(store: LocalStore, run: Verification) -> None:
 
 
 def verify_store(
-    store: LocalStore, progress: Progress | None = None, *, problems: list[PhantomError] | None = None
+    store: Store, progress: Progress | None = None, *, problems: list[PhantomError] | None = None
 ) -> dict[str, int]:
     """The same for an open database; commits and reads continue meanwhile."""
     with store.use(), store.pinned() as (tree, _):

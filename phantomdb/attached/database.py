@@ -11,7 +11,7 @@ from phantomdb.attached import messages
 from phantomdb.attached.activity import AskingOwner
 from phantomdb.attached.sequences import WorkerSequences
 from phantomdb.attached.store import AttachedStore
-from phantomdb.core.options import Options
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.embedded.database import Database
 from phantomdb.embedded.instance import MEMORY, Use, use_alone

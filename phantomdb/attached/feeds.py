@@ -19,7 +19,7 @@ from phantomdb.core.storage.sharding.feed import ShardedFeed
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 Write = tuple[bytes, bytes | None, bytes | None]
 Batch = tuple[int, list[Write]]
@@ -43,7 +43,7 @@ class _Served:
     A cursor that begins before the log stands at the present while it returns the older batches. So its position is
     the reader's only when it has no batch left."""
 
-    def __init__(self, store: LocalStore, cursor: Feed) -> None:
+    def __init__(self, store: Store, cursor: Feed) -> None:
         self.mutex, self.cursor = threading.Lock(), cursor
         self._keys = KeySpace(store.engine, 0)
         self._behind: Snapshot | None = None
@@ -93,7 +93,7 @@ class _Served:
 class ServedFeeds:
     """The owner's cursors for one worker."""
 
-    def __init__(self, store: LocalStore, handlers: Handlers, ask: Ask) -> None:
+    def __init__(self, store: Store, handlers: Handlers, ask: Ask) -> None:
         self._store, self._ask = store, ask
         self._feeds: dict[int, _Served] = {}
         handlers.serve(OPEN, self._open)

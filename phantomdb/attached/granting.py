@@ -12,8 +12,8 @@ from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from phantomdb.attached.messages import ENTER_TERM, RESUME, Entered, Handlers, Resumed
+from phantomdb.cluster.leading_table import LeadingTable, StandIn, Workers
 from phantomdb.cluster.locks.granting import HANDLERS, GrantedLocks, Handler
-from phantomdb.cluster.locks.leading_table import LeadingTable, StandIn, Workers
 from phantomdb.cluster.locks.link import LOST
 from phantomdb.cluster.locks.messages import Acquire, OfOwner
 from phantomdb.cluster.locks.remote_table import Lock, RemoteTable

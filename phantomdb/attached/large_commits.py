@@ -24,7 +24,7 @@ from phantomdb.protocol._ext.attached.service import Attachment, add_reads, add_
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 PIECE_BYTES = 1 << 20
 
@@ -67,7 +67,7 @@ def commit_large(link: OwnerLink, core: TransactionCore) -> int | None:
 class ServedCommits:
     """The owner's side, for one worker."""
 
-    def __init__(self, store: LocalStore, attachment: Attachment, handlers: Handlers) -> None:
+    def __init__(self, store: Store, attachment: Attachment, handlers: Handlers) -> None:
         self._store, self._attachment, self._numbers = store, attachment, itertools.count(1)
         self._idle: dict[int, TransactionCore] = {}  # a call takes its transaction out, so that no other can use it
         handlers.serve(BEGIN, self._begin)

@@ -21,8 +21,8 @@ from msgspec import Raw, Struct
 from phantomdb.cluster.locks.messages import Weak
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.options import StoredValue
 from phantomdb.core.storage.locks import Mode, Target
+from phantomdb.core.storage.options import StoredValue
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.errors import described, error_of
 from phantomdb.protocol.sockets import NO_SIGNAL

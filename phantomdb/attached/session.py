@@ -15,7 +15,7 @@ from phantomdb.attached.feeds import ServedFeeds
 from phantomdb.attached.granting import WorkerLocks
 from phantomdb.attached.large_commits import ServedCommits
 from phantomdb.attached.messages import GiveBack, Handlers, Kept, Needs, Welcome
-from phantomdb.cluster.locks.leading_table import Workers
+from phantomdb.cluster.leading_table import Workers
 from phantomdb.cluster.locks.messages import STRONG, Strong, Weak
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot

@@ -10,17 +10,17 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.cluster.locks.leading_table import LeadingTable
+from phantomdb.cluster.leading_table import LeadingTable
 from phantomdb.core.storage.attachments import end_attachments, path_by_descriptor
 from phantomdb.core.storage.file_names import all_numbered
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.term import Term
 from phantomdb.embedded.database import Database
 from phantomdb.embedded.instance import Use, use
 from phantomdb.protocol._ext.attached.sharing import SharingEngine
 
 if TYPE_CHECKING:
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
     from phantomdb.query._ext.search.pieces import PieceCache
 
 
@@ -28,7 +28,7 @@ class _Engine(SharingEngine):
     piece_cache: PieceCache | None = None
 
 
-class SharingStore(LocalStore):
+class SharingStore(Store):
     """`on_removal` is told the numbers of the value files that it has removed."""
 
     engine_class = _Engine  # type: ignore[assignment]

@@ -22,12 +22,12 @@ from phantomdb.cluster.locks import messages as lock_messages
 from phantomdb.cluster.locks.messages import Strong, Who
 from phantomdb.core._ext.storage.engine import DURABILITIES
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.attachments import path_by_descriptor
 from phantomdb.core.storage.file_names import ATTACHED
 from phantomdb.core.storage.locks import Mode, Target
-from phantomdb.core.storage.store import LocalStore, commit_clock_ts
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store, commit_clock_ts
 from phantomdb.core.storage.store_files import as_file_system, open_tables_max
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.core.support import machine
@@ -55,7 +55,7 @@ class _Engine(AttachedEngine):
     row_locks: RemoteRowLocks
 
 
-class AttachedStore(LocalStore):
+class AttachedStore(Store):
     """The store of the owner at the other end of `connection`, which has been greeted and now belongs to this object.
     It divides the owner's budgets of memory by `process_count`.
 

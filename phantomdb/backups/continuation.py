@@ -22,7 +22,7 @@ from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.query.catalog.keys import CATALOG_PREFIX
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 SAMPLE_PAIRS = 200
 
@@ -32,7 +32,7 @@ class Admission(NamedTuple):
     owners: list[Owner]  # for the writer's claim; the last is `history`
 
 
-def admit(store: LocalStore, archive: Archive) -> Admission:
+def admit(store: Store, archive: Archive) -> Admission:
     """Returns the history under which the store writes to the place, and the owners for its claim. Raises
     FileAlreadyExists if the place belongs to another history."""
     history = history_of(store)
@@ -64,7 +64,7 @@ def _refusal(archive: Archive, history: History, reason: str) -> FileAlreadyExis
     )
 
 
-def commits_after(store: LocalStore, history: History, series: str, position: int) -> Commits | None:
+def commits_after(store: Store, history: History, series: str, position: int) -> Commits | None:
     """The commits with which the store continues a series. None: the store no longer has all of them."""
     if history.uploaded.get(series) != position and not _has_commit(store, position):
         return None
@@ -74,7 +74,7 @@ def commits_after(store: LocalStore, history: History, series: str, position: in
         return None
 
 
-def _accounts_for(store: LocalStore, history: History, archive: Archive, contents: Contents) -> bool:
+def _accounts_for(store: Store, history: History, archive: Archive, contents: Contents) -> bool:
     """Whether the newest commit in `contents` was made in this store."""
     newest = contents.newest
     if newest is None or newest.last_commit <= history.uploaded.get(newest.series, -1):
@@ -96,7 +96,7 @@ def _accounts_for(store: LocalStore, history: History, archive: Archive, content
         return False
 
 
-def _has_commit(store: LocalStore, timestamp: int) -> bool | None:
+def _has_commit(store: Store, timestamp: int) -> bool | None:
     """Returns whether the store has a commit at this timestamp, or None if it does not remember that far back. No other
     history has a commit in the same microsecond."""
     with snapshot_of(store) as now:
@@ -111,7 +111,7 @@ def _has_commit(store: LocalStore, timestamp: int) -> bool | None:
             return None
 
 
-def _has_same_rows(store: LocalStore, archive: Archive, contents: Contents, newest: File) -> bool:
+def _has_same_rows(store: Store, archive: Archive, contents: Contents, newest: File) -> bool:
     """The last resort for files of version 1: the store has most of what the newest changes wrote, or most of the end
     of the newest base. Definitions count only if there are no rows, since many databases have the same."""
     samples: list[dict[tuple[int, bytes], bytes | None]] = []

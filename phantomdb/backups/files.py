@@ -13,8 +13,8 @@ import msgspec
 
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core.errors import CorruptionError, NewerFormat
-from phantomdb.core.options import StoredValue
 from phantomdb.core.storage.commits import Commit
+from phantomdb.core.storage.options import StoredValue
 from phantomdb.core.storage.stored_options import StoredOptions
 
 if TYPE_CHECKING:

@@ -26,7 +26,7 @@ from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX, id_range
 
 if TYPE_CHECKING:
     from phantomdb.backups.places import Place
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 Pair = tuple[bytes, bytes]
 PAIR_BYTES = 50  # what a pair counts besides its key and value
@@ -53,7 +53,7 @@ class Written(msgspec.Struct, frozen=True, array_like=True):
 AskGroups = Callable[[Sequence[Order]], Sequence[Written | None]]  # all at once; None: an order may have been dropped
 
 
-def sharded_ids(store: LocalStore, timestamp: int) -> list[int]:
+def sharded_ids(store: Store, timestamp: int) -> list[int]:
     """Returns the tables and indexes that get runs by hash slots, ascending. There are none while the cluster may have
     a node that could not go on with such a base."""
     if store.engine.routing is None or store.allowed_format() < FORMAT_OF_LARGE_VALUES:
@@ -62,7 +62,7 @@ def sharded_ids(store: LocalStore, timestamp: int) -> list[int]:
         return [int.from_bytes(key) for key, rule in stored.scan() if len(key) == ID_BYTES and rule]
 
 
-def root_parts(store: LocalStore, timestamp: int, sharded: Sequence[int], most_bytes: int) -> Iterator[Part]:
+def root_parts(store: Store, timestamp: int, sharded: Sequence[int], most_bytes: int) -> Iterator[Part]:
     """Yields the run of all keys but those with these ids."""
     for prefix in KEYSPACES:
         edges = [None, *chain.from_iterable(map(id_range, sharded if prefix == ROWS_PREFIX else ())), None]
@@ -72,7 +72,7 @@ def root_parts(store: LocalStore, timestamp: int, sharded: Sequence[int], most_b
                 yield Part(prefix, taken)
 
 
-def part_of(store: LocalStore, order: Order) -> tuple[Part, bytes | None]:
+def part_of(store: Store, order: Order) -> tuple[Part, bytes | None]:
     """Returns the content of an order's file, and Written.rest."""
     with snapshot_of(store, order.snapshot) as snapshot:
         if (routing := store.engine.routing) is None or snapshot.timestamp != order.snapshot:
@@ -88,7 +88,7 @@ def part_of(store: LocalStore, order: Order) -> tuple[Part, bytes | None]:
     return Part(ROWS_PREFIX, pairs), pairs[-1][0] + b"\0" if is_full else None
 
 
-def carry_out(store: LocalStore, place: Place, order: Order) -> Written:
+def carry_out(store: Store, place: Place, order: Order) -> Written:
     """Writes a part for the writer on another node. Raises StorageError, also if the place lacks that one's claim."""
     if order.file.kind != PART or any(file_named(file.name) != file for file in (order.claim, order.file)):
         raise InvalidArgument("malformed order for a part of a backup")

@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.errors import InvalidArgument, SnapshotTooOld
-from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.backlog import copy_with_backlog
 from phantomdb.core.storage.building import building, new_store, write_api_keys
 from phantomdb.core.storage.commits import snapshot_of
 from phantomdb.core.storage.history import begin_history, database_of
 from phantomdb.core.storage.limits import FORMAT_REPLICATED
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.timestamps import moment_of, timestamp_of
 from phantomdb.core.storage.verification import verify_store
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.core.storage.timestamps import AsOf
     from phantomdb.embedded.database import Database
 
@@ -28,7 +28,7 @@ PREFIXES = range(256)  # each kind of data has its own: query/catalog/keys.py, p
 
 
 @contextlib.contextmanager
-def everything_at(store: LocalStore, timestamp: int) -> Iterator[list[tuple[int, Snapshot]]]:
+def everything_at(store: Store, timestamp: int) -> Iterator[list[tuple[int, Snapshot]]]:
     """(prefix, snapshot) for each kind of data, all at `timestamp`. May raise SnapshotTooOld."""
     with contextlib.ExitStack() as stack:
         yield [

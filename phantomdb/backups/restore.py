@@ -16,17 +16,17 @@ from phantomdb.backups.contents import Contents, shown
 from phantomdb.backups.files import BACKLOG_RUN, Changes, File, Head, Label, Part, read
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NewerFormat, SnapshotTooOld
-from phantomdb.core.options import Options, StoredValue
 from phantomdb.core.storage.backlog import Backlog, redo
 from phantomdb.core.storage.building import building, discard, new_store, write_api_keys
 from phantomdb.core.storage.commits import Commit
 from phantomdb.core.storage.history import History, begin_history
 from phantomdb.core.storage.limits import FORMAT_VERSION
+from phantomdb.core.storage.options import Options, StoredValue
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 
 if TYPE_CHECKING:
     from phantomdb.backups.places import Place
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 T = TypeVar("T")
 Progress = Callable[[str, int, int], None]
@@ -204,7 +204,7 @@ class _Restore:
                 return head.options if label is None else label.options.known_at(self.moment)
         raise fault
 
-    def _commits(self, store: LocalStore) -> Iterator[Commit]:
+    def _commits(self, store: Store) -> Iterator[Commit]:
         after = self._base.start
         for file in self._changes:
             changes = self._read(file, Changes)
@@ -214,7 +214,7 @@ class _Restore:
             yield from (commit for commit in changes.commits if after < commit[0] <= self.moment)
 
 
-def _raise_format(store: LocalStore, version: int) -> None:
+def _raise_format(store: Store, version: int) -> None:
     if version > FORMAT_VERSION:
         raise NewerFormat
     store.raise_format(version)

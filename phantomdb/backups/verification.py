@@ -13,7 +13,7 @@ from phantomdb.backups.contents import Contents, Span, shown
 from phantomdb.backups.files import CHANGES, File, Label
 from phantomdb.backups.restore import Progress, Unusable, histories_to_restore, read_of, restore
 from phantomdb.core.errors import CorruptionError, SnapshotTooOld
-from phantomdb.core.options import Options
+from phantomdb.core.storage.options import Options
 from phantomdb.core.support.temporary import TemporaryFolder
 from phantomdb.embedded.database import Database
 

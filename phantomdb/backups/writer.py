@@ -46,7 +46,7 @@ from phantomdb.core.storage.timestamps import clock_ts
 
 if TYPE_CHECKING:
     from phantomdb.backups.places import Place
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 T = TypeVar("T")
 FILE_BYTES = 8 << 20  # before compression; a commit is never divided
@@ -87,7 +87,7 @@ class Writer:
 
     def __init__(
         self,
-        store: LocalStore,
+        store: Store,
         place: Place,
         *,
         continues: bool = True,

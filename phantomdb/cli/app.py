@@ -16,7 +16,7 @@ from phantomdb.cli.graphql import commands as graphql_commands
 from phantomdb.cli.migrate import migrate
 from phantomdb.cli.new import new
 from phantomdb.cli.row_types import types
-from phantomdb.core.options import Options
+from phantomdb.core.storage.options import Options
 from phantomdb.server.options import ServerOptions
 
 EVERYDAY = (

@@ -19,7 +19,7 @@ import os
 import time
 from typing import Any
 
-from phantomdb.core.options import Options
+from phantomdb.core.storage.options import Options
 from phantomdb.dbapi.connection import Connection, Cursor
 from phantomdb.dbapi.errors import (
     TRANSLATED,

@@ -29,9 +29,9 @@ from phantomdb.query.support.thread_locals import inherited_local
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
-    from phantomdb.core.options import Options
-    from phantomdb.core.options.arguments import OptionArguments
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.options import Options
+    from phantomdb.core.storage.options.arguments import OptionArguments
+    from phantomdb.core.storage.store import Store
     from phantomdb.embedded.instance import Use
     from phantomdb.embedded.session_transactions import SessionKeyValue
     from phantomdb.embedded.sessions import ProgramSession
@@ -91,7 +91,7 @@ class _Closed:
 
     is_closed = True
 
-    def __init__(self, store: LocalStore) -> None:
+    def __init__(self, store: Store) -> None:
         self.home, self.options = store.home, store.options
 
     def check_usable(self) -> NoReturn:
@@ -107,7 +107,7 @@ class Database(Resource, SessionMethods):
     Opening a folder that this process already has open returns another Database on the same store. The store closes
     when the last of them is closed."""
 
-    store: LocalStore
+    store: Store
     kv: KeyValue
 
     def __init__(self, path: str | os.PathLike[str], options: Options | None = None, name: str = "main") -> None:
@@ -215,7 +215,7 @@ class Database(Resource, SessionMethods):
     def _query_engine(self) -> QueryEngine:
         return self.queries
 
-    def _readable_store(self) -> LocalStore:
+    def _readable_store(self) -> Store:
         self.kv._require(Role.READER)
         return self.store
 

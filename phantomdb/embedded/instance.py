@@ -21,11 +21,11 @@ from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError, StorageError, note_exit
-from phantomdb.core.options import STORED, Options
 from phantomdb.core.storage.file_names import CURRENT
 from phantomdb.core.storage.file_names import MEMORY as MEMORY  # noqa: PLC0414
 from phantomdb.core.storage.limits import KV_PREFIX
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.options import STORED, Options
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support import machine
 from phantomdb.embedded.standard_files import hold_standard_files
@@ -41,14 +41,14 @@ if TYPE_CHECKING:
 
 _NOT_WRITABLE = {errno.EACCES, errno.EPERM, errno.EROFS}
 _ADDRESS = re.compile(r"(?>.*?://).*|[\w.-]+:\d+")
-OpenStore = Callable[["str | os.PathLike[str]", Options], LocalStore]
+OpenStore = Callable[["str | os.PathLike[str]", Options], Store]
 
 
 class Instance:
     """An open store and the state that its sessions share. The sessions of threads refer to it, not to a Use: they are
     in reference cycles, and would keep the database open until the garbage collector runs."""
 
-    def __init__(self, path: str | os.PathLike[str], options: Options, open_store: OpenStore = LocalStore) -> None:
+    def __init__(self, path: str | os.PathLike[str], options: Options, open_store: OpenStore = Store) -> None:
         self._requested_options, self.shortcuts = options, Shortcuts()
         self._disk: MemoryDisk | None = None
         if str(path).startswith(MEMORY):
@@ -165,7 +165,7 @@ class Instance:
                 tables.sequences.give_back()
 
 
-def instance_of(store: LocalStore) -> Instance:
+def instance_of(store: Store) -> Instance:
     """The instance that has opened the store. Raises DatabaseClosed if there is none."""
     for instance in list(_instances):
         if instance.store is store:
@@ -173,7 +173,7 @@ def instance_of(store: LocalStore) -> Instance:
     raise DatabaseClosed
 
 
-def _store(path: str | os.PathLike[str], options: Options, open_store: OpenStore) -> LocalStore:
+def _store(path: str | os.PathLike[str], options: Options, open_store: OpenStore) -> Store:
     text = os.fsdecode(path)
     if text.startswith("~") and options.file_system is None and not os.path.exists(text):
         raise InvalidArgument(f'"{text}": only a shell expands ~; use os.path.expanduser()')
@@ -245,7 +245,7 @@ class Use:
             self.instance.use_count -= 1
 
 
-def use(path: str | os.PathLike[str], options: Options | None, open_store: OpenStore = LocalStore) -> Use:
+def use(path: str | os.PathLike[str], options: Options | None, open_store: OpenStore = Store) -> Use:
     """A Use of the database at `path`, which is opened unless this process has it open. `options` None accepts any.
     Raises InvalidArgument if it is open with other options."""
     key = _key(path, options)
@@ -263,7 +263,7 @@ def use(path: str | os.PathLike[str], options: Options | None, open_store: OpenS
         return Use(instance, slot)
 
 
-def use_alone(store: LocalStore) -> Use:
+def use_alone(store: Store) -> Use:
     """The only Use of a store that the caller has opened."""
     return Use(Instance(store.home, store.options, lambda _path, _options: store), _Slot())
 

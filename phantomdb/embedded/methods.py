@@ -13,7 +13,7 @@ from phantomdb.core.storage.limits import KV_PREFIX
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.feed import Batch
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.files.arguments import DialectArguments
     from phantomdb.frontends.document.collection import Collection
     from phantomdb.query.consumers.stream import ConsumerStream  # noqa: F401 - a base class names it
@@ -208,7 +208,7 @@ class SessionMethods(QueryMethods, ChangeMethods["ChangeStream", "ConsumerStream
     def _query_engine(self) -> QueryEngine:
         raise NotImplementedError
 
-    def _readable_store(self) -> LocalStore:
+    def _readable_store(self) -> Store:
         """The store, if the caller may read its keys. Raises InsufficientPrivilege."""
         raise NotImplementedError
 

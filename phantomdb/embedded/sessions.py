@@ -21,7 +21,7 @@ from phantomdb.query.roles import CLAIMS, Role
 from phantomdb.query.sessions.session import Session
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.query.engine import QueryEngine
 
 T = TypeVar("T")
@@ -92,7 +92,7 @@ class ProgramSession(SessionMethods, Session):
     def _query_engine(self) -> QueryEngine:
         return self.engine
 
-    def _readable_store(self) -> LocalStore:
+    def _readable_store(self) -> Store:
         self.require_keys(Role.READER)
         return self.engine.store
 

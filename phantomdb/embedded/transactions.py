@@ -26,7 +26,7 @@ from phantomdb.query.support.hints import hide
 from phantomdb.query.support.savepoints import SavepointGuard
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.embedded.instance import Use
     from phantomdb.embedded.thread_sessions import Inherited
     from phantomdb.query.catalog.work import PutOff
@@ -56,7 +56,7 @@ class Transaction(KeyTransaction, TransactionMethods):
 
     def __init__(
         self,
-        store: LocalStore,
+        store: Store,
         prefix: int,
         isolation: Isolation,
         age: int | None,

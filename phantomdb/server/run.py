@@ -15,8 +15,8 @@ from ipaddress import ip_address
 from pathlib import Path
 
 from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, PhantomError, StorageError
-from phantomdb.core.options import Options
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 from phantomdb.embedded.database import Database
 from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.server import keys, logs
@@ -219,7 +219,7 @@ def serve(
                     return
 
 
-def require_own_place(store: LocalStore, options: ServerOptions) -> None:
+def require_own_place(store: Store, options: ServerOptions) -> None:
     """Raises InvalidArgument if the folder of a single server's backups belongs to another history, which no retry
     mends. In a cluster only the leader can tell, and a bucket may be slow to answer: there /ready says so."""
     if options.backup_to is None or store.replica is not None:

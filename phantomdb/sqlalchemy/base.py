@@ -396,7 +396,7 @@ def _option(name: str, value: str | Sequence[str]) -> Any:
     """Converts a URL's option to the type that dbapi.connect() takes."""
     import dataclasses
 
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
 
     kinds: dict[str, type] = {item.name: item.metadata["kind"] for item in dataclasses.fields(Options)}
     kind = (kinds | {"name": str, "isolation": str, "shared": bool, "attach": bool}).get(name, object)

@@ -45,7 +45,7 @@ from phantomdb.query.errors import (
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.core.storage.term import Term
 
 BLOCK = 32  # fewest values reserved at a time
@@ -93,7 +93,7 @@ class _Taken(threading.local):
 class SequenceStore:
     """All counters of a database. All threads may share it."""
 
-    def __init__(self, store: LocalStore) -> None:
+    def __init__(self, store: Store) -> None:
         self._store = store
         self._counters = partial(_Counters)  # makes this object's part of a term
         self._merged: dict[int, int] = {}  # by sequence, the last counter of a RESTART that was found to be gone

@@ -79,7 +79,7 @@ from phantomdb.query.errors import FeatureNotSupported, QueryError
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.core.storage.transactions import KeyTransaction
 
 VERSION_BYTES = 16
@@ -327,7 +327,7 @@ class _Newest(Struct, frozen=True):
 class CatalogCache:
     """The catalogs that transactions use. All threads may share the cache."""
 
-    def __init__(self, store: LocalStore, new_id: Callable[[], int]) -> None:
+    def __init__(self, store: Store, new_id: Callable[[], int]) -> None:
         self._keys = KeySpace(store.engine, CATALOG_PREFIX)
         self._store, self._new_id = store, new_id
         self._decoded: dict[bytes, object] = {}

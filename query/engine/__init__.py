@@ -26,7 +26,7 @@ from phantomdb.query.support.budgets import current_budget
 from phantomdb.query.tables.rows import TableStore
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.core.support.temporary import TemporaryFolder
     from phantomdb.query.context import ProgramFunctions
     from phantomdb.query.executors.copies.manager import ColumnCopies
@@ -98,7 +98,7 @@ class QueryEngine:
 
     def __init__(
         self,
-        store: LocalStore,
+        store: Store,
         shortcuts: Shortcuts,
         open_session: Callable[[str], CallingSession] | None = None,
         group_work: Callable[[QueryEngine], GroupWork] | None = None,

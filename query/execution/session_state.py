@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from weakref import ref
 
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.query._ext.rows.writes import LoneChanges
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Sequence as SequenceObject
@@ -82,7 +82,7 @@ class OpenDatabase(Protocol):
     @property
     def queries(self) -> QueryEngine: ...
     @property
-    def store(self) -> LocalStore: ...
+    def store(self) -> Store: ...
 
 
 class SessionState(SessionFields):

@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.query.executors.vector.executor import VectorExecutor
     from phantomdb.query.planning.statistics import StatisticsCache
     from phantomdb.query.tables.rows import TableStore
 
 
 class Host(Protocol):
-    store: LocalStore
+    store: Store
     tables: TableStore
 
     @property

@@ -55,7 +55,7 @@ from phantomdb.query.values.styles import Styles
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.participant import Participant
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.executors.vector.executor import VectorExecutor
 
@@ -253,7 +253,7 @@ def _records(row_codec: RowCodec, result: RowStream, most_rows: float) -> Iterat
 class _SentCatalog(CatalogCache):
     """The tables that fragments have brought, as the catalog of all times."""
 
-    def __init__(self, store: LocalStore) -> None:
+    def __init__(self, store: Store) -> None:
         self.known = Catalog(())
         super().__init__(store, self.known.new_id)
 

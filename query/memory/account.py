@@ -28,7 +28,7 @@ from phantomdb.query.errors import OutOfQueryMemory
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
 
 FREE_BYTES = 1 << 20  # that a collection may hold in any case
 COPIES = 4  # of a piece, while it is encoded or decoded
@@ -69,7 +69,7 @@ def claim_for(purpose: str) -> Claim:
         engine = statement.caller[0].engine
         return Claim(purpose, engine.limits, engine.shrink_caches)
     if not _latest:
-        from phantomdb.core.options import Options
+        from phantomdb.core.storage.options import Options
 
         assume(Limits.of(Options()))
     return Claim(purpose, _latest[0])

@@ -16,7 +16,7 @@ from phantomdb.query.tables.subscription import Subscription
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.feed import Feed
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.query.engine import QueryEngine
 
 QUEUED_BYTES_MAX = 256 << 20  # that a listener may leave untaken
@@ -34,7 +34,7 @@ def _commits(cursor: Feed) -> Iterator[Commit]:
 class Hub:
     """Passes the notifications of one database to its listeners. All threads may call it."""
 
-    def __init__(self, store: LocalStore) -> None:
+    def __init__(self, store: Store) -> None:
         self.store = store
         # Guards the fields below and those of the listeners. The garbage collector may close one at any point.
         self.mutex = threading.RLock()

@@ -17,7 +17,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 PAUSE_S = 5.0
 CHANGED_SHARE = 0.01  # of a table's rows, each time that it has changed
@@ -31,7 +31,7 @@ class Counter(Protocol):
 class ForeignChanges:
     """Counts such changes. Any thread may use it. Each change counts as at least `least_rows` rows."""
 
-    def __init__(self, store: LocalStore, counter: Counter, least_rows: int) -> None:
+    def __init__(self, store: Store, counter: Counter, least_rows: int) -> None:
         self._store, self._counter, self._least_rows = store, weakref.proxy(counter), least_rows
         self._tables: dict[int, tuple[int, float, float]] = {}  # (known up to, rows, changes until stale)
         threading.Thread(target=_look_now_and_then, args=(weakref.ref(self),), name=THREAD_NAME, daemon=True).start()

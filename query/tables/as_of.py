@@ -12,15 +12,15 @@ from phantomdb.query.values import INTERVAL, TEXT, TIMESTAMPTZ, Interval, casts
 from phantomdb.query.values.numbers import capped_int
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 
-def begin_at(store: LocalStore, timestamp: int) -> TransactionCore:
+def begin_at(store: Store, timestamp: int) -> TransactionCore:
     """A transaction for reading, which ends with its last reference."""
     return TransactionCore(store.engine, False, timestamp, 1 << 20)
 
 
-def past_timestamp(value: object, now: datetime.datetime, store: LocalStore) -> int:
+def past_timestamp(value: object, now: datetime.datetime, store: Store) -> int:
     """Does timestamp_from() for a statement that is about to read. Raises ClockWasAhead if the time cannot be
     trusted."""
     timestamp = timestamp_from(value, now)

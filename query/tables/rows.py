@@ -42,7 +42,7 @@ from phantomdb.query.tables.deferred_triggers import DeferredTriggers, Fired
 from phantomdb.query.tables.layout_cache import LayoutCache
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import ForeignKey, Index, Table, Trigger
@@ -115,7 +115,7 @@ def await_visible(core: TransactionCore, start: bytes, stop: bytes) -> None:
 class _Catalogs(CatalogCache):
     """Where there may be groups, the rules of sharded tables change with the catalog."""
 
-    def __init__(self, store: LocalStore, new_id: Callable[[], int], layouts: LayoutCache) -> None:
+    def __init__(self, store: Store, new_id: Callable[[], int], layouts: LayoutCache) -> None:
         super().__init__(store, new_id)
         self._engine, self._layouts = store.engine, layouts
 
@@ -128,7 +128,7 @@ class _Catalogs(CatalogCache):
             follow_catalog(self._layouts, transaction.core, before, catalog, self._store.allowed_format())
 
 
-def _use_large_values(store: LocalStore) -> bool:
+def _use_large_values(store: Store) -> bool:
     if store.allowed_format() < FORMAT_OF_LARGE_VALUES:
         return False
     if store.format < FORMAT_OF_LARGE_VALUES:
@@ -140,7 +140,7 @@ def _use_large_values(store: LocalStore) -> bool:
 class TableStore:
     """The state that all transactions of a database share about its tables. All threads may use it."""
 
-    def __init__(self, store: LocalStore, clock: Callable[[], datetime.datetime] = utc_now) -> None:
+    def __init__(self, store: Store, clock: Callable[[], datetime.datetime] = utc_now) -> None:
         self.store = store
         self.clock = clock  # time with a zone, for the expiry of rows
         self.sequences = SequenceStore(store)

@@ -31,7 +31,7 @@ from phantomdb.query.values import Interval, Value
 from phantomdb.query.values.ordering import equal_intervals
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.query.indexes.keys import OrderedKeys
 
 
@@ -107,7 +107,7 @@ def _is_freed(rows: RowTransaction, table: int, key: bytes) -> bool:
     return committed.get(key) is None
 
 
-def _deleter(store: LocalStore, key: bytes) -> int:
+def _deleter(store: Store, key: bytes) -> int:
     """The number of the open transaction that has deleted a key, or 0. One that only locks it does not count."""
     probe = KeyTransaction(store, None, "read committed")
     try:

@@ -15,7 +15,7 @@ from phantomdb.attached.database import AttachedDatabase
 from phantomdb.attached.owner import Owner
 from phantomdb.attached.sharing import SharingDatabase
 from phantomdb.core.errors import SnapshotTooOld
-from phantomdb.core.options import Options
+from phantomdb.core.storage.options import Options
 from phantomdb.query.errors import FeatureNotSupported
 from tests.conftest import Opener
 from tests.support.attached import Owned, owned

@@ -25,7 +25,7 @@ from phantomdb.cluster.log import State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, SnapshotTooOld, StorageError
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.history import history_of, note_home, share_history
 from phantomdb.core.storage.repair import repair
 from tests.support.backups import back_up, keys_at, make_version_1

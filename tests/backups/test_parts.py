@@ -17,7 +17,7 @@ from phantomdb.backups.parts import AskGroups, Order, Written, carry_out
 from phantomdb.backups.places import Folder
 from phantomdb.backups.verification import verify
 from phantomdb.core.errors import FileMissing, InvalidArgument
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS
 from phantomdb.query.tables.sharding import shard_tables
 from tests.simulator.local_groups import LocalGroups

@@ -15,7 +15,7 @@ from phantomdb.backups.point_in_time import restore_as_of
 from phantomdb.backups.restore import restore
 from phantomdb.backups.writer import Writer
 from phantomdb.core.errors import CorruptionError, DatabaseLocked
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.repair import repair
 from phantomdb.core.storage.verification import verify
 from tests.support.backups import back_up

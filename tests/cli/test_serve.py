@@ -22,7 +22,7 @@ from websockets.sync.client import connect
 
 import phantomdb.server.run
 from phantomdb import cli
-from phantomdb.core.options import Options
+from phantomdb.core.storage.options import Options
 from phantomdb.query.roles import Role
 from phantomdb.server import ServerOptions, keys
 from phantomdb.server.listening import listen, reserve

@@ -14,7 +14,7 @@ from phantomdb.client import connection as client
 from phantomdb.client.errors import ConnectionLost, NotLeader
 from phantomdb.client.servers import target_of
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.protocol import curve
 from phantomdb.protocol.answers import Done
 from phantomdb.server.node.calls import Calls

@@ -27,7 +27,7 @@ import phantomdb.aio
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import Unauthorized
 from phantomdb.core.errors import RetryableConflict, SnapshotClosed
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.protocol import frames
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.link import Link

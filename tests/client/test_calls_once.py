@@ -24,7 +24,7 @@ from phantomdb.client import connection as client
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import AnswerLost, CommitUnknown, ConnectionLost, TransactionLost
 from phantomdb.core import errors
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.protocol.transport import within

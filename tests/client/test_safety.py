@@ -22,7 +22,7 @@ import phantomdb
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import Unauthorized
 from phantomdb.core.errors import CorruptionError, InvalidArgument
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.protocol import curve, frames, link, transport, values
 from phantomdb.protocol._ext.sending import STRANGER_BYTES_MAX, Sender
 from phantomdb.protocol.link import Link

@@ -19,7 +19,7 @@ import phantomdb
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.errors import ConnectionLost
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.protocol import curve
 from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.query.errors import DatetimeOutOfRange

@@ -20,7 +20,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.paths import ROOT

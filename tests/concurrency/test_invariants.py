@@ -13,7 +13,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from tests.support.workers import SMALL, and_then, run_together, until
 
 pytestmark = pytest.mark.variants("compacting")

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from tests.support.lock_schedules import SCHEDULES, SETUP, Client, Clients
 from tests.support.waiting import PATIENCE_S
 

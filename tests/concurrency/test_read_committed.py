@@ -12,7 +12,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.dbapi.errors import sqlstate_of
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query import errors as e

@@ -22,7 +22,7 @@ import mongomock
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.values import order_key
 from tests.support.suites import suite_folder

@@ -19,7 +19,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.suites import suite_folder
 

@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Server, are_equal, eventually, status
 from tests.support.paths import ROOT

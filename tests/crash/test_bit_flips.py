@@ -11,7 +11,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import CorruptionError, NewerFormat
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from tests.support.storage.sweep import ROOT, SMALL, State
 
 pytestmark = pytest.mark.slow

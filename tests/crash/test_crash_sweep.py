@@ -10,8 +10,8 @@ from typing import Any, Literal
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage import limits
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from tests.support.storage.sweep import ROOT, SCENARIOS, SMALL, Run, Scenario, check_recovery, count_operations, sweep
 
 pytestmark = pytest.mark.slow

@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.catalog.objects import Sequence, StoredExpression, Table, View
 from phantomdb.query.errors import QueryError

@@ -15,7 +15,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import DatabaseClosed, DiskFull, PhantomError, StorageError, WritesStopped
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from tests.support.storage.sweep import (
     COUNTER,
     ROOT,

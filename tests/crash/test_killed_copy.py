@@ -18,7 +18,7 @@ ROWS = 60_000
 TRAP = """
 import os, pkgutil, signal
 from phantomdb.query.loading import load
-from phantomdb.core.options import Options
+from phantomdb.core.storage.options import Options
 load.SORT_BYTES = Options.transaction_bytes = 1 << 19  # so that both ways spill
 path, _, name = {function!r}.rpartition(".")
 owner, steps, may_ingest = pkgutil.resolve_name("phantomdb." + path), iter(range({step} - 1)), load._may_ingest

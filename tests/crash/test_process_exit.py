@@ -28,7 +28,7 @@ LEFT_OPEN = {
     "a cycle": "class Node: pass\nnode = Node(); node.self = node; node.db = db; node.rows = db.kv.scan(); del db",
     "dead cycles": """
         import gc, logging
-        from phantomdb.core.filesystems import MemoryFileSystem
+        from phantomdb.core.storage.filesystems import MemoryFileSystem
         # The background thread reports the failing disk below, if it looks before its database is collected.
         logging.getLogger("phantomdb.storage").addFilter(lambda record: not record.msg.startswith("cannot write"))
         def leave(i):

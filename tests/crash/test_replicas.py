@@ -13,7 +13,7 @@ from phantomdb.cluster.log import Section
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import CorruptionError, NewerFormat
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.tree import Edit
 from phantomdb.core.storage.verification import operations_of
 from tests.support.storage.sweep import SMALL

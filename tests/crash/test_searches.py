@@ -13,7 +13,7 @@ import pytest
 
 import phantomdb
 from phantomdb.backups.places import Folder
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.errors import QueryError
 from phantomdb.query.indexes.registry import method_named
 from tests.support.backups import back_up, restored

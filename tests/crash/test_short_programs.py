@@ -12,8 +12,8 @@ from typing import get_args
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage import limits
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.memory_disk import CrashMode
 from tests.support.storage.replicas import Node
 from tests.support.waiting import until

@@ -15,7 +15,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import DatabaseClosed, FileAlreadyExists, InvalidArgument, SnapshotTooOld, StorageError
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.history import history_of
 
 PLACES = ["memory", "folder"]

@@ -26,8 +26,8 @@ from phantomdb.core.errors import (
     SnapshotTooOld,
     TransactionClosed,
 )
-from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage import limits
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from tests.support.paths import environment
 
 Opener = Callable[..., phantomdb.Database]

@@ -12,7 +12,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import CorruptionError, FileAlreadyExists, FileMissing, StorageError
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage.repair import repair
 from phantomdb.core.storage.verification import verify
 from phantomdb.core.support.temporary import TemporaryFolder

@@ -19,7 +19,7 @@ from phantomdb.core.errors import (
     PhantomError,
     StorageError,
 )
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage.repair import repair
 from phantomdb.core.storage.verification import verify
 from tests.support.storage.disks import (

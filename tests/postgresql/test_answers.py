@@ -12,7 +12,7 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.postgresql.answers import Answer, Refusal, difference, judge_of, ours, theirs
 from tests.support.postgresql.differences import ANSWERED, REFUSED, is_known

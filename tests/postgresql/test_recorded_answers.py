@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.postgresql.answers import Answer, Refusal, difference, ours
 from tests.support.suites import suite_folder

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.postgresql.answers import complaint, judge_of, ours, theirs
 from tests.support.postgresql.server import PostgresServer

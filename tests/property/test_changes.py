@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 
 IDS = range(6)
 KEPT = {"_id": 9, "x": 1}  # has the fields that SQL asks for

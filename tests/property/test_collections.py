@@ -26,7 +26,7 @@ from hypothesis.stateful import (
 from pymongo.errors import DuplicateKeyError
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.errors import BadValue

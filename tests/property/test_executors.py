@@ -25,7 +25,7 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.errors import FeatureNotSupported, QueryError
 from phantomdb.query.execution.queries import QueryExecutor

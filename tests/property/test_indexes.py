@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.errors import QueryError
 from phantomdb.query.indexes.access import Access

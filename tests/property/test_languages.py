@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from pymongo.errors import DuplicateKeyError, WriteError
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.errors import CheckViolation, UniqueViolation
 
 TABLES = """

@@ -18,7 +18,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.errors import InvalidDatetime, InvalidTextRepresentation
 
 pytestmark = pytest.mark.slow

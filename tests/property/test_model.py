@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 from hypothesis import given, settings
 
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from tests.support.storage.driver import CHOICES, OPERATIONS, OPTIONS, SMALL, run
 from tests.support.storage.histories import random_operations, shortest
 from tests.support.storage.model import Operation

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from pymongo.errors import OperationFailure
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document import pipelines
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.planning import plans

@@ -14,7 +14,7 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.support.giving_up import GiveUp
 from phantomdb.core.errors import CorruptionError, LimitExceeded
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.protocol import frames
 from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.messagepack import Codec, Extension

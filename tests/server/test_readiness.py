@@ -16,8 +16,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import InvalidArgument, PhantomError
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage import writability
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.server import application
 from phantomdb.server.backups import schedule
 from phantomdb.server.options import ServerOptions

@@ -36,7 +36,7 @@ from phantomdb.core.storage.sharding.router import (
     WorkByGroup,
 )
 from phantomdb.core.storage.sharding.routing import attach
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.embedded.instance import instance_of
 from phantomdb.query.fragments.answering import fragments_of
 from phantomdb.query.indexes.sharding import answer_search
@@ -54,7 +54,7 @@ class LocalGroups:
     """`count` groups, a power of two, for the root `store`. `requests` counts what a cluster would send, by kind.
     The groups in `led` count as those of this node, and the others as those of other nodes."""
 
-    def __init__(self, store: LocalStore, count: int = 2, led: Container[int] = ()) -> None:
+    def __init__(self, store: Store, count: int = 2, led: Container[int] = ()) -> None:
         self._led = led
         size = HASH_SLOT_COUNT // count
         self.requests: Counter[str] = Counter()
@@ -74,7 +74,7 @@ class LocalGroups:
         if not store.file_system.exists(store.path(FOLDER)):
             store.file_system.make_dir(store.path(FOLDER))
         self.stores = {
-            group: LocalStore(store.path(f"{FOLDER}/{group}"), options) for group in range(0, HASH_SLOT_COUNT, size)
+            group: Store(store.path(f"{FOLDER}/{group}"), options) for group in range(0, HASH_SLOT_COUNT, size)
         }
         newest = max(group.engine.visible_timestamp for group in self.stores.values())
         self.participants = {ROOT: Participant(store, ROOT, newest)}

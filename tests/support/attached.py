@@ -31,8 +31,8 @@ from phantomdb.attached.owner import Owner
 from phantomdb.attached.session import WorkerSession
 from phantomdb.attached.sharing import SharingDatabase
 from phantomdb.core.errors import DatabaseClosed
-from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.options import Options
+from phantomdb.core.storage.filesystems import MemoryFileSystem
+from phantomdb.core.storage.options import Options
 from phantomdb.query.sessions.session import Session
 
 COMPACTION_PAUSE_S = 0.01

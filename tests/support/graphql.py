@@ -18,7 +18,7 @@ import msgspec
 from graphql import GraphQLSchema, build_schema, print_schema
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 
 TRACKER = """
 CREATE TABLE person (id integer PRIMARY KEY, name text NOT NULL UNIQUE, country text);

@@ -70,7 +70,7 @@ MUTATIONS = {
         "tests/cluster/transactions/test_simulation.py::test_constraints_hold_across_groups[30]",
     ),
     "a strong lock does not ask the followers": Mutation(
-        "cluster/locks/leading_table.py",
+        "cluster/leading_table.py",
         "yield self.collect is None or ",
         "yield True or ",
         "tests/cluster/locks/test_across_nodes.py::test_each_node_shows_all_locks_and_who_waits_for_whom[followers]",
@@ -89,7 +89,7 @@ MUTATIONS = {
         "tests/docs/test_formats.py::test_tables_hold_what_was_flushed",
     ),
     "an option's default is not that of the manual": Mutation(
-        "core/options/__init__.py",
+        "core/storage/options/__init__.py",
         "4 * _KIB,\n            limits.MIN_BLOCK_BYTES",
         "8 * _KIB,\n            limits.MIN_BLOCK_BYTES",
         "tests/docs/test_docs.py::test_made_page_is_up_to_date",

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.embedded.instance import Instance
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.tables import sharding, sharding_rules
@@ -80,7 +80,7 @@ def skip_what_needs_the_root(items: list[pytest.Item]) -> None:
 
 
 def shard_everything(patch: pytest.MonkeyPatch) -> None:
-    declared, start, release = sharding_rules.shard_columns, Instance.__init__, LocalStore._release
+    declared, start, release = sharding_rules.shard_columns, Instance.__init__, Store._release
 
     def shard_columns(table: Table) -> tuple[int, ...]:
         return declared(table) or table.primary_key[:1]
@@ -88,11 +88,11 @@ def shard_everything(patch: pytest.MonkeyPatch) -> None:
     def start_with_groups(instance: Instance, *arguments: Any) -> None:
         start(instance, *arguments)
         store = instance.store
-        if type(store) is LocalStore and store.replica is None:
+        if type(store) is Store and store.replica is None:
             vars(store)["groups"] = LocalGroups(store, GROUPS, led={0})
             sharding.shard_tables(TableStore(store))
 
-    def release_with_groups(store: LocalStore, log_is_empty: bool) -> None:
+    def release_with_groups(store: Store, log_is_empty: bool) -> None:
         if groups := vars(store).pop("groups", None):
             groups.close()
         release(store, log_is_empty)
@@ -100,4 +100,4 @@ def shard_everything(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(sharding_rules, "shard_columns", shard_columns)
     patch.setattr(sharding, "shard_columns", shard_columns)
     patch.setattr(Instance, "__init__", start_with_groups)
-    patch.setattr(LocalStore, "_release", release_with_groups)
+    patch.setattr(Store, "_release", release_with_groups)

@@ -9,21 +9,21 @@ from typing import TYPE_CHECKING, Final
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.options import Options
 from phantomdb.core.storage.backlog import copy_with_backlog
 from phantomdb.core.storage.building import new_store
 from phantomdb.core.storage.limits import FORMAT_REPLICATED
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.sharding.rules import TABLES
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk.files import FileSystem
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 # The keyspaces that mean nothing outside their cluster: docs/internals/formats-sharding.md.
 OF_THE_CLUSTER: Final = b"hlmoprsx"
 
 
-def copy_rows(store: LocalStore, files: FileSystem, target: str, as_of_ts: int | None = None) -> None:
+def copy_rows(store: Store, files: FileSystem, target: str, as_of_ts: int | None = None) -> None:
     """Copies all rows into a new database, for a caller that is inside building(). Commits go on meanwhile. `as_of_ts`
     is the timestamp of an earlier snapshot to copy."""
     if store.engine.routing is None:

@@ -12,7 +12,7 @@ from phantomdb.core.storage.sharding.messages import Write
 from phantomdb.core.storage.sharding.moved_rows import without_moved_rows
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 Commit = tuple[int, list[Write]]
 
@@ -38,7 +38,7 @@ class Changes:
     """Reads the commits of one store from its log, or else from its versions. Thread-safe. A group's
     instance is good for one term as leader, since the log may be cut afterwards."""
 
-    def __init__(self, store: LocalStore, batch_bytes_max: int = BATCH_BYTES_MAX) -> None:
+    def __init__(self, store: Store, batch_bytes_max: int = BATCH_BYTES_MAX) -> None:
         self._store, self._batch_bytes_max = store, batch_bytes_max
         self._places: dict[int, tuple[int, int]] = {}  # by the timestamp before them; replaced as a whole
 

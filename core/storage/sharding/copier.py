@@ -35,7 +35,7 @@ from phantomdb.core.storage.transactions import Tries
 from phantomdb.core.support.stopping import check
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 PAIR_BYTES = 64  # what a write takes in a memtable beside its key and value
 COMMIT_TIMEOUT_S = 30.0
@@ -49,7 +49,7 @@ class Copier:
     """One attempt at the move with the `row` of moves.begin(). `stored_rules` are those that the ids are to get. Its
     calls raise Outdated, FeedLost, and the errors of a commit; after any of them it can only be closed."""
 
-    def __init__(self, store: LocalStore, table: int, row: bytes, stored_rules: Mapping[int, bytes]) -> None:
+    def __init__(self, store: Store, table: int, row: bytes, stored_rules: Mapping[int, bytes]) -> None:
         assert store.engine.routing is not None
         self.table, self.row, self.stored_rules = table, row, stored_rules
         self._engine, self._routing, self._changes = store.engine, store.engine.routing, Changes(store)

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core._ext.storage.feed import FeedCursor
     from phantomdb.core.storage.sharding.routing import Routing
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 ROUND_S = 0.005  # from a round with commits to the next: under load each then serves many
 _EVERYTHING = TABLES, bytes((TABLES[0] + 1,))
@@ -59,7 +59,7 @@ class ShardedFeed:
 
     def __init__(
         self,
-        store: LocalStore,
+        store: Store,
         from_ts: int | None,
         batch_bytes_max: int,
         open_own: Callable[[], FeedCursor],

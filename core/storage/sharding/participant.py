@@ -56,7 +56,7 @@ from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.sharding.placer import SmallCommit
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 Search = Callable[[Engine, int, int, bytes], bytes]  # (engine, hash slots, snapshot, request) -> answer
 Fragments = Callable[["Participant", int, bytes], bytes]  # (participant, snapshot, request) -> answer
@@ -97,7 +97,7 @@ class Participant:
 
     def __init__(
         self,
-        store: LocalStore,
+        store: Store,
         group: int,
         grant_ts: int,
         hash_slots: int = ALL_HASH_SLOTS,

@@ -49,14 +49,14 @@ from phantomdb.core.storage.transactions import Tries
 from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 Locks = Sequence[tuple[bytes, int]]  # keys, each with a RowMode
 BLIND_TIMEOUT_S = 30.0
 PIECES = 32  # in what a transaction may keep in memory
 
 
-def attach(store: LocalStore, router: Router) -> Routing:
+def attach(store: Store, router: Router) -> Routing:
     """Lets the root `store` take any statement from now on, whether it leads or not, and reach groups by `router`."""
     routing = Routing(store, router)
     find_rules(store.engine)
@@ -67,7 +67,7 @@ def attach(store: LocalStore, router: Router) -> Routing:
 class Routing:
     """The engine's way to other nodes. All keys are internal keys, and a snapshot of 0 is the present. Thread-safe."""
 
-    def __init__(self, store: LocalStore, router: Router) -> None:
+    def __init__(self, store: Store, router: Router) -> None:
         self.router, self.now = router, router.now
         self.thread = thread  # for compiled code, which imports nothing of `support`
         self.rules = Rules(store.engine)

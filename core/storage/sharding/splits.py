@@ -26,7 +26,7 @@ from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.core.storage.tree import LogStart, Tree
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 KEY: Final = b"mtrees"
 _ROW = struct.Struct("<QB?")
@@ -43,7 +43,7 @@ class Split(NamedTuple):
         return _ROW.pack(*self)
 
 
-def last_split(store: LocalStore, group: int, snapshot: int = 0) -> Split | None:
+def last_split(store: Store, group: int, snapshot: int = 0) -> Split | None:
     """Returns the group's last split at the snapshot, or None. Snapshot 0 is the newest entry, with a majority or not.
     It may block."""
     engine = LeadingEngine(store.engine, group, leads=False)
@@ -59,7 +59,7 @@ def last_split(store: LocalStore, group: int, snapshot: int = 0) -> Split | None
     return split
 
 
-def committed_split(store: LocalStore, group: int) -> Split | None:
+def committed_split(store: Store, group: int) -> Split | None:
     """Returns the last split that this replica knows to be committed, or None."""
     if not store.engine.visible_timestamp:
         return None
@@ -67,7 +67,7 @@ def committed_split(store: LocalStore, group: int) -> Split | None:
         return last_split(store, group, held.timestamp)
 
 
-def hash_slots_at(store: LocalStore, group: int, snapshot: int = 0) -> range:
+def hash_slots_at(store: Store, group: int, snapshot: int = 0) -> range:
     """Returns the hash slots that the group owns at the snapshot. Replicas agree only in these, since each drops the
     others in its own time."""
     split = last_split(store, group, snapshot)
@@ -78,7 +78,7 @@ class HashSlotsChanged(Exception):
     """This replica does not have the hash slots as they were at the split."""
 
 
-def copy_hash_slots(store: LocalStore, path: str, hash_slots: range, stamp: int) -> None:
+def copy_hash_slots(store: Store, path: str, hash_slots: range, stamp: int) -> None:
     """Makes the new group's store at `path`; `store` must have committed the entry `stamp`. No key is read. Raises
     HashSlotsChanged, and the errors of checkpoint()."""
     checkpoint(store, path, part=partial(_part, hash_slots, stamp))
@@ -113,7 +113,7 @@ def _part(hash_slots: range, stamp: int, whole: Tree) -> Tree:
     )
 
 
-def drop_hash_slots(store: LocalStore, group: int) -> None:
+def drop_hash_slots(store: Store, group: int) -> None:
     """Removes the files of all hash slots that the group has handed over for good. A compaction may prevent that;
     calling it again costs little."""
     split = committed_split(store, group)

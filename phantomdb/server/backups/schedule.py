@@ -32,7 +32,7 @@ from phantomdb.query.errors import FeatureNotSupported
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.history import History
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.query.engine import QueryEngine
     from phantomdb.server.cluster.member import Member
     from phantomdb.server.cluster.view import Host
@@ -53,7 +53,7 @@ class _Interrupted(Exception):
 class Schedule:
     """Runs from start() to close(). Any thread may read its public attributes; it is a collector of Prometheus."""
 
-    def __init__(self, store: LocalStore, options: ServerOptions, host: Host | None) -> None:
+    def __init__(self, store: Store, options: ServerOptions, host: Host | None) -> None:
         self._store, self.options, self._host = store, options, host
         self.place = place_at(options.backup_to or "")
         self.error: str | None = None  # of the last attempt
@@ -303,7 +303,7 @@ class Schedules:
         self._users: Counter[str] = Counter()
 
     @contextmanager
-    def running(self, store: LocalStore, options: ServerOptions, host: Host | None) -> Iterator[Schedule]:
+    def running(self, store: Store, options: ServerOptions, host: Host | None) -> Iterator[Schedule]:
         new = Schedule(store, options, host)
         name = new.place.name
         with self._mutex:

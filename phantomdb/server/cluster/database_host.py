@@ -29,7 +29,7 @@ from phantomdb.server.listening import listen
 
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
     from phantomdb.core.storage.term import Term
     from phantomdb.protocol.servers import Target
     from phantomdb.query.engine import Application

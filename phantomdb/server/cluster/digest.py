@@ -16,7 +16,7 @@ from phantomdb.core.storage.sharding.rules import PLACED, TABLES
 from phantomdb.core.storage.snapshots import local_snapshot
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 _SIZES = struct.Struct("<BIQ")
 ROW_BYTES = 100  # what a row counts in a slice besides its key and value
@@ -33,7 +33,7 @@ class SyncPoint(NamedTuple):
     timestamp: int
 
 
-def sync_point_of(store: LocalStore, is_root: bool) -> SyncPoint | None:
+def sync_point_of(store: Store, is_root: bool) -> SyncPoint | None:
     """Return the store's newest SyncPoint. It lies at or below all prepared transactions, which may yet get versions
     just above their stamps.
 
@@ -44,16 +44,14 @@ def sync_point_of(store: LocalStore, is_root: bool) -> SyncPoint | None:
 
 
 def _rows(
-    store: LocalStore, prefix: int, start: bytes, timestamp: int, hash_slots: range | None
+    store: Store, prefix: int, start: bytes, timestamp: int, hash_slots: range | None
 ) -> Iterable[tuple[bytes, bytes]]:
     if prefix in TABLES + PLACED:  # a plain scan would ask the groups
         return own_rows(store.engine, prefix, start, timestamp, hash_slots)
     return KeySpace(store.engine, prefix).snapshot_at(timestamp).scan(start or None)
 
 
-def digest(
-    store: LocalStore, timestamp: int, prefixes: Sequence[int] = OF_ROOT, hash_slots: range | None = None
-) -> str:
+def digest(store: Store, timestamp: int, prefixes: Sequence[int] = OF_ROOT, hash_slots: range | None = None) -> str:
     """Return the digest of all the store's own rows at the timestamp. Raises SnapshotTooOld if those versions are
     gone."""
     hasher = blake2b(digest_size=16)
@@ -67,7 +65,7 @@ def digest(
 
 
 def slice_digest(
-    store: LocalStore,
+    store: Store,
     timestamp: int,
     start: bytes,
     size: int,

@@ -39,15 +39,15 @@ from phantomdb.cluster.raft_state import Impossible, Settings
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.runtime.supervisor import until_multiple
 from phantomdb.cluster.runtime.system_host import SystemHost
+from phantomdb.cluster.runtime.transport import Transport
 from phantomdb.cluster.sequences import serve_counters
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
+from phantomdb.cluster.tasks import Coro
 from phantomdb.cluster.transactions.draining import QUICK_LOOK_S
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
 from phantomdb.cluster.transactions.router import ClusterRouter
 from phantomdb.cluster.transactions.service import Transactions
-from phantomdb.cluster.transactions.tasks import Coro
-from phantomdb.cluster.transport import Transport
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
 from phantomdb.core.storage.limits import (
     FORMAT_OF_BACKLOGS,
@@ -58,7 +58,7 @@ from phantomdb.core.storage.limits import (
     FORMAT_REPLICATED,
 )
 from phantomdb.core.storage.permissions import restrict
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.term import Term
 from phantomdb.core.support import clock, stopping
 from phantomdb.embedded.database import Database
@@ -214,7 +214,7 @@ class Member(MemberView):
         self.groups.close()
         clock.follow(None)
 
-    def _replace(self, arrival: IncomingCheckpoint) -> LocalStore:
+    def _replace(self, arrival: IncomingCheckpoint) -> Store:
         """Called in the node's thread when another node's database has arrived for this lagging node."""
         served = self._served
         before = served.database.store

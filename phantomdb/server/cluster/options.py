@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import InvalidArgument, NotLeader
-from phantomdb.core.options import STORED, Options, StoredValue
+from phantomdb.core.storage.options import STORED, Options, StoredValue
 
 if TYPE_CHECKING:
     from phantomdb.cluster.raft import Raft

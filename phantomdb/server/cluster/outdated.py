@@ -15,8 +15,8 @@ from pathlib import Path
 
 from phantomdb.backups.point_in_time import everything_at
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.options import Options
 from phantomdb.core.storage.file_names import CURRENT, NODE, is_ours
+from phantomdb.core.storage.options import Options
 from phantomdb.embedded.database import Database
 
 FILE_NAME = "OUTDATED"

@@ -23,7 +23,7 @@ from phantomdb.query.types.registry import load_installed
 
 if TYPE_CHECKING:
     from phantomdb.cluster.control.server import Open
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
     from phantomdb.query.engine import Application
 
 

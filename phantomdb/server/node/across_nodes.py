@@ -19,7 +19,7 @@ from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.support.events import Waker
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.transactions.tasks import Future
+    from phantomdb.cluster.tasks import Future
     from phantomdb.core._ext.sharding.placer import SmallCommit
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.sharding.router import WorkByGroup

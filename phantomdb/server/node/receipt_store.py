@@ -32,7 +32,7 @@ from phantomdb.protocol.values import codec, packed
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.query.engine import QueryEngine
 
 PREFIX = 0x72  # b"r"
@@ -68,7 +68,7 @@ def head(row: bytes) -> tuple[int, float]:
 class ReceiptStore:
     """The receipts of one database. Any thread may call any method."""
 
-    def __init__(self, store: LocalStore) -> None:
+    def __init__(self, store: Store) -> None:
         self._store = store
         self._next_sweep_s = 0.0  # sweep soon, since a shared folder's server is short-lived
 

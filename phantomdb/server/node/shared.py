@@ -49,7 +49,7 @@ def main() -> None:
 def _serve(folder: str, creates: bool, starter: _Starter, installation: _Installation) -> bool:
     """Returns whether this process may serve again."""
     from phantomdb.attached.sharing import SharingDatabase
-    from phantomdb.core.options import Options
+    from phantomdb.core.storage.options import Options
     from phantomdb.embedded.instance import instance_of
     from phantomdb.query.types.registry import load_installed
     from phantomdb.server.node.loop import NodeServer

@@ -17,7 +17,7 @@ from phantomdb.core.support.stopping import step_aside
 from phantomdb.query.state.pipelining import Pipeline, settle
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.core.storage.term import Term
     from phantomdb.server.cluster.view import Host
 
@@ -37,7 +37,7 @@ class Job(Pipeline):
     slice: Yielding  # while it runs in turn
 
     def __init__(
-        self, store: LocalStore, host: Host | None, term: Term | None, kind: Hashable, *, holds_outcome: bool
+        self, store: Store, host: Host | None, term: Term | None, kind: Hashable, *, holds_outcome: bool
     ) -> None:
         Pipeline.__init__(self, store.engine)
         self._host, self._term, self.kind = host, term, kind
@@ -95,7 +95,7 @@ class Blocking(Job):
     """The job of a protocol that answers as it goes. It steps aside when it begins to commit."""
 
     def __init__(
-        self, store: LocalStore, host: Host | None, term: Term | None, kind: Hashable, work: Callable[[], object]
+        self, store: Store, host: Host | None, term: Term | None, kind: Hashable, work: Callable[[], object]
     ) -> None:
         Job.__init__(self, store, host, term, kind, holds_outcome=False)
         self._work = work

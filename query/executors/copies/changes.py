@@ -21,7 +21,7 @@ from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix, id_ra
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.feed import Feed
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 COMMIT_BYTES = 128 << 20  # the memory for one commit from the feed; a larger one interrupts it
 LARGE_COMMIT = 100  # writes; a smaller commit is not compared with the size of its tables
@@ -48,7 +48,7 @@ class ChangedKeys:
     `most_changes(table)` gives the number of keys in one commit beyond which the table's changes are of no use, or
     None."""
 
-    def __init__(self, store: LocalStore, most_changes: Callable[[int], int | None]) -> None:
+    def __init__(self, store: Store, most_changes: Callable[[int], int | None]) -> None:
         self._most_changes = most_changes
         self._store, self._rows = store, KeySpace(store.engine, ROWS_PREFIX)
         self._lock = threading.Lock()

@@ -23,7 +23,7 @@ from phantomdb.query.catalog import codec
 from phantomdb.query.executors.copies.columns import ColumnKey, CopiedColumn
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
 
 RESERVE_BYTES = 2 << 30  # of a disk stay free for the rows, or RESERVE_SHARE of it if that is less
 RESERVE_SHARE = 0.25  # so that the copies go before the store's own reserve is reached (storage/reserve.py)
@@ -72,7 +72,7 @@ def size_of(path: str) -> int:
 class CopyFolder:
     """The folder of a database on a disk."""
 
-    def __init__(self, store: LocalStore) -> None:
+    def __init__(self, store: Store) -> None:
         self._store = store
         self.path = os.path.join(store.home, COLUMN_COPIES)
         self.is_writable = not store.options.read_only

@@ -26,7 +26,7 @@ from phantomdb.query.executors.copies.columns import ColumnKey, key_of
 from phantomdb.query.indexes.keys import ByteRange, OrderedKeys
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store import Store
     from phantomdb.query.executors.copies.changes import ChangedKeys
     from phantomdb.query.tables.layout import TableLayout
     from phantomdb.query.tables.rows import RowTransaction
@@ -60,7 +60,7 @@ class _Kept(Struct):
 class LookupColumns:
     """The columns that one database keeps for lookups. Any thread may use it; two may read the same column at once."""
 
-    def __init__(self, store: LocalStore, changes: ChangedKeys, follow: Callable[[int, int], None]) -> None:
+    def __init__(self, store: Store, changes: ChangedKeys, follow: Callable[[int, int], None]) -> None:
         """`follow(table, timestamp)` makes `changes` follow a table."""
         self._store, self._changes, self._follow = store, changes, follow
         self._kept: dict[tuple[int, ColumnKey, tuple[int, ...]], _Kept] = {}  # by table, column and primary key

@@ -24,10 +24,10 @@ from phantomdb.cluster.runtime import system_host
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core.errors import DiskFull, InvalidArgument, PhantomError, WritesStopped
-from phantomdb.core.filesystems import FaultyFileSystem
 from phantomdb.core.storage.file_names import table_name
+from phantomdb.core.storage.filesystems import FaultyFileSystem
 from phantomdb.core.storage.sharding.participant import Participant
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.server.cluster.comparison import Comparison
 from phantomdb.server.cluster.metrics import ClusterMetrics
 from phantomdb.server.parts import application
@@ -103,7 +103,7 @@ def test_data_can_only_be_removed_while_most_disks_are_full(cluster: Cluster, mo
     is_full = property(lambda store: any(is_on(cluster, number, store.directory) for number in full))
     with cluster.connect(1) as db:
         db.sql("CREATE TABLE note (n int)")
-        monkeypatch.setattr(LocalStore, "is_disk_full", is_full)
+        monkeypatch.setattr(Store, "is_disk_full", is_full)
         eventually(lambda: all(map(is_refused, changes)))
         db.sql("DELETE FROM account WHERE id > 2; TRUNCATE note")
         assert db.sql("SELECT count(*) FROM account").scalar() == 2
@@ -124,7 +124,7 @@ def test_no_node_is_ready_while_all_disks_are_full(cluster: Cluster, monkeypatch
     monkeypatch.setattr(system_host, "free_bytes", lambda _directory: 0)
     eventually(lambda: all(fault(cluster, number) == "disk_full" for number in cluster.nodes))
     with monkeypatch.context() as full:
-        full.setattr(LocalStore, "is_disk_full", property(lambda _store: True))
+        full.setattr(Store, "is_disk_full", property(lambda _store: True))
         eventually(lambda: all_answer(503, "disk_full"))
     eventually(lambda: all_answer(200, None))  # they are nearly full, and still take commits
 

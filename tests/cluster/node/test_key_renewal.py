@@ -18,7 +18,7 @@ from phantomdb.cli.app import app
 from phantomdb.cluster import identity as identities
 from phantomdb.cluster.key_renewal import KeyRenewal
 from phantomdb.cluster.keys import KeyMessage, Keys, KeySet, Stage
-from phantomdb.cluster.transport import Transport
+from phantomdb.cluster.runtime.transport import Transport
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.query.roles import Role

@@ -6,6 +6,7 @@ from math import inf
 
 import pytest
 
+from phantomdb.cluster.tasks import Future, Tasks
 from phantomdb.cluster.transactions.requests import (
     FRAME_BYTES,
     Elsewhere,
@@ -14,7 +15,6 @@ from phantomdb.cluster.transactions.requests import (
     Requests,
     Unreachable,
 )
-from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.core.errors import DiskFull, InvalidArgument, OutOfMemory, PhantomError, RetryableConflict
 
 ECHO = Method("echo", bytes, bytes, timeout_s=1.0)

@@ -16,7 +16,7 @@ from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.syncs import LogSyncs
 from phantomdb.cluster.work import WorkQueue
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.support.events import Waker
 from tests.support.waiting import PATIENCE_S, until
 

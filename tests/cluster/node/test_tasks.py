@@ -10,7 +10,7 @@ from math import inf
 
 import pytest
 
-from phantomdb.cluster.transactions.tasks import Future, Tasks
+from phantomdb.cluster.tasks import Future, Tasks
 
 
 async def waiting(future: Future[object]) -> object:

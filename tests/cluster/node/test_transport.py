@@ -15,7 +15,7 @@ from phantomdb.cluster import connection, names, pieces
 from phantomdb.cluster.checkpoints import Piece
 from phantomdb.cluster.keys import Keys
 from phantomdb.cluster.messages import AnyMessage, Append, Heartbeat
-from phantomdb.cluster.transport import Transport
+from phantomdb.cluster.runtime.transport import Transport
 from tests.support.cluster.servers import eventually
 from tests.support.waiting import PATIENCE_S
 
@@ -148,7 +148,7 @@ def test_no_frame_waits_unnoticed_by_a_loop_that_polls_descriptors(make: Make, m
     """ZeroMQ signals only the first of several frames."""
     source, target = make(), make()
     assert connected(source, target, PATIENCE_S)
-    monkeypatch.setattr("phantomdb.cluster.transport.FRAMES_A_TURN", 2)
+    monkeypatch.setattr("phantomdb.cluster.runtime.transport.FRAMES_A_TURN", 2)
     sent = [Heartbeat(1, 2, 3, number, 5) for number in range(50)]
     for message in sent:
         source.send([message])
@@ -180,7 +180,7 @@ def test_the_sender_learns_how_much_has_arrived(make: Make, monkeypatch: pytest.
     source, target = make(), make()
     assert connected(source, target, PATIENCE_S)
     source.send([append(3 * pieces.PIECE_BYTES)])
-    monkeypatch.setattr("phantomdb.cluster.transport.FRAMES_A_TURN", 1)
+    monkeypatch.setattr("phantomdb.cluster.runtime.transport.FRAMES_A_TURN", 1)
     for expected in ({2: pieces.PIECE_BYTES}, {2: 2 * pieces.PIECE_BYTES}, {2: 3 * pieces.PIECE_BYTES}, {}):
         assert target.sockets()[0].poll(20_000)
         assert len(list(target.receive())) == (not expected)

@@ -13,7 +13,7 @@ import phantomdb
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import CommitUnknown, NotLeader
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
 from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.server.cluster.request_term import Effects

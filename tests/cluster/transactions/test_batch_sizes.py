@@ -10,8 +10,8 @@ import pytest
 
 from phantomdb.cluster._ext.commit_queues import Batch
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Future, Tasks
 from phantomdb.cluster.transactions.local_commits import FEW, LocalCommits
-from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.core._ext.sharding.placer import SmallCommit
 
 

@@ -7,8 +7,8 @@ from functools import partial
 import pytest
 
 from phantomdb.cluster.raft import Raft
+from phantomdb.cluster.tasks import Future
 from phantomdb.cluster.transactions.draining import DRAIN_S, PATIENCE_S
-from phantomdb.cluster.transactions.tasks import Future
 from tests.support.cluster.scenes import A1, A2, B1, A, B, Script, script
 
 pytestmark = pytest.mark.slow

@@ -13,12 +13,12 @@ import pytest
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.runtime.messaging import REQUESTS
+from phantomdb.cluster.tasks import Future
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.horizon import REPORT_S, SILENT_S, Horizons
 from phantomdb.cluster.transactions.recovery import Recovery
 from phantomdb.cluster.transactions.serving import ParticipantServer
 from phantomdb.cluster.transactions.sweeping import SWEEP_S, OutcomeSweeper
-from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.cluster.transactions.timestamp_oracle import TimestampOracle, _OracleTerm
 from phantomdb.core.errors import CommitUnknown, GroupUnavailable, RetryableConflict, SnapshotTooOld

@@ -17,10 +17,10 @@ import phantomdb
 import phantomdb.aio
 import phantomdb.dbapi
 from phantomdb.client.database import RemoteDatabase
+from phantomdb.cluster.tasks import Future
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.requests import NoAnswer
-from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.query.errors import CheckViolation, NotInThatState, UniqueViolation

@@ -10,8 +10,8 @@ import psycopg
 import pymongo
 import pytest
 
+from phantomdb.cluster.tasks import Future
 from phantomdb.cluster.transactions.messages import TimestampGrant
-from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from tests.support.cluster.lock_clients import lead_root
 from tests.support.cluster.servers import spread

@@ -14,9 +14,9 @@ from unittest.mock import ANY
 import pytest
 
 import phantomdb
+from phantomdb.cluster.tasks import Future
 from phantomdb.cluster.transactions import messages, router
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import CommitUnknown, ForkedProcess, GroupUnavailable, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support import stopping

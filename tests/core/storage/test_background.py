@@ -9,8 +9,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.storage.control import FLUSH
-from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.background import Background
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 
 
 def test_commits_wake_the_readers_of_a_feed_and_no_other_thread(

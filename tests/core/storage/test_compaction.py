@@ -30,7 +30,7 @@ from phantomdb.core._ext.storage.tree.compaction import (
 )
 from phantomdb.core._ext.storage.tree.retention import Retention, joined_tombstones
 from phantomdb.core.errors import InvalidArgument, StorageError
-from phantomdb.core.filesystems import FaultyFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem
 from phantomdb.core.storage.memory_disk import MemoryFileSystem
 
 PUT, DELETE, POINTER = 0, 1, 2

@@ -9,7 +9,7 @@ import pytest
 
 from phantomdb.cluster.log import LogFull
 from phantomdb.core.errors import WritesStopped
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from tests.support.storage.replicas import Node
 
 ROWS = [(b"%04d" % number, b"x" * (number % 500)) for number in range(1000)]  # they fill several segments

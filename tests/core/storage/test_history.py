@@ -13,8 +13,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import DatabaseClosed, FeedLost, InvalidArgument, SnapshotTooOld
-from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.feed import Batch, Change
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.timestamps import moment_of, timestamp_of
 from phantomdb.query.errors import UndefinedTable
 

@@ -25,7 +25,7 @@ from phantomdb.core.errors import (
     StorageError,
     WritesStopped,
 )
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.embedded.database import Database
 
 SMALL: dict[str, Any] = {

@@ -28,11 +28,11 @@ from phantomdb.core.errors import (
     PhantomError,
     StorageError,
 )
-from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.options import Options
 from phantomdb.core.storage import file_names, limits
 from phantomdb.core.storage import manifest as module
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.manifest import Manifest, database_exists, decode_edit, encode_edit, orphans
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFileMeta
 
 FOLDER = "db"

@@ -6,8 +6,8 @@ from typing import Any
 
 import phantomdb
 from phantomdb.core._ext.storage.hashing import hash_prefix_of
-from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage import picker
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.embedded.database import Database
 
 OPTIONS: dict[str, Any] = {

@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.options import Options
 from phantomdb.core.storage import limits
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.picker import (
     Compaction,
     base_bytes,

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 
 KEYS = [b"%02d" % number for number in range(60)]
 

@@ -11,8 +11,8 @@ from phantomdb.core._ext.storage.disk.files import BridgedFileSystem
 from phantomdb.core._ext.storage.sstable.salvage import find_block, unpack_block, unpack_piece
 from phantomdb.core._ext.storage.sstable.writer import write_table
 from phantomdb.core.errors import CorruptionError, NewerFormat
-from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage import limits
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.manifest import Manifest
 from phantomdb.core.storage.repair import repair
 from phantomdb.core.storage.salvage import DamagedTable, RepairReport

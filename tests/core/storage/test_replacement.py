@@ -11,7 +11,7 @@ from phantomdb.cluster import store_checkpoints
 from phantomdb.cluster.checkpoints import Checkpoint, Fetch, File, answer
 from phantomdb.cluster.log import Section, State
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint, OutgoingCheckpoints
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from tests.support.storage.replicas import Node
 from tests.support.waiting import until
 

@@ -19,7 +19,7 @@ from phantomdb.cluster.log import LogFull, Section, State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import CommitUnknown, InvalidArgument, LimitExceeded, NotLeader
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from tests.support.storage.replicas import ONE, SMALL, Node
 from tests.support.waiting import until
 

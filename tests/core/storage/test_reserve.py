@@ -17,8 +17,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import DiskFull
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage import background, picker, reserve
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.picker import Compaction
 from tests.support.needs import missing, need

@@ -7,8 +7,8 @@ import pytest
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import SnapshotTooOld
-from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage import snapshots
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from tests.support.storage.disks import opened
 
 

@@ -12,7 +12,7 @@ import pytest
 import phantomdb
 from phantomdb.backups.point_in_time import restore_as_of
 from phantomdb.core.errors import CorruptionError, InvalidArgument
-from phantomdb.core.options import STORED, Options
+from phantomdb.core.storage.options import STORED, Options
 from phantomdb.core.storage.repair import repair
 from phantomdb.core.support import machine
 

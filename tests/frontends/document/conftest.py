@@ -15,7 +15,7 @@ import pymongo
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.embedded.database import Database
 from phantomdb.server.node.loop import NodeServer
 from tests.support.documents.programs import mongodb

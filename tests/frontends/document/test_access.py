@@ -11,7 +11,7 @@ import pytest
 from bson import Regex
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.calls.operations import Delete, Update
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import fixed_start

@@ -15,7 +15,7 @@ from pymongo.collation import Collation
 from pymongo.errors import DuplicateKeyError, OperationFailure
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported
 
 LETTERS, ACCENTS, CASE = ({"locale": "en", "strength": strength} for strength in (1, 2, 3))

@@ -15,7 +15,7 @@ from pymongo import DeleteOne, InsertOne, ReplaceOne, UpdateOne
 from pymongo.errors import BulkWriteError, DuplicateKeyError, InvalidName, OperationFailure, WriteError
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.query.feeds import hub

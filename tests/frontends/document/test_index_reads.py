@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.pipelines import Aggregation
 
 pytestmark = [pytest.mark.slow, pytest.mark.variants("compacting")]

@@ -9,7 +9,7 @@ import pytest
 from pymongo.errors import ExecutionTimeout
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.query.errors import StatementTimeout, StatementTooComplex
 from phantomdb.query.functions.text import expressions

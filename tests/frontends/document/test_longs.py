@@ -10,7 +10,7 @@ from bson import Int64
 from pymongo.errors import OperationFailure
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.planning import plans
 from tests.support.documents.comparison import are_same
 

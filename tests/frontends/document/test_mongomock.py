@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from pymongo.errors import DuplicateKeyError, PyMongoError
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 
 NUMBERS = st.integers(-3, 5)
 TEXTS = st.sampled_from(["", "a", "b", "ab"])

@@ -11,7 +11,7 @@ from pymongo.errors import BulkWriteError
 
 import phantomdb
 from phantomdb.core.errors import LimitExceeded
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.calls import parts
 
 pytestmark = pytest.mark.slow

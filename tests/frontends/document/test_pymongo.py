@@ -32,7 +32,7 @@ from pymongo.errors import (
 from pymongo.write_concern import WriteConcern
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.embedded.database import Database
 from phantomdb.frontends.document.wire.connection import DocumentConnection
 from phantomdb.protocol._ext.sending import UNREAD_BYTES

@@ -15,7 +15,7 @@ from pymongo import WriteConcern
 from pymongo.errors import OperationFailure
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.embedded.database import Database
 from phantomdb.frontends.document.wire import cursors, sessions
 from phantomdb.frontends.document.wire.shared import Shared

@@ -9,7 +9,7 @@ import pytest
 from bson import ObjectId
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.graphql.planning import compiler
 from phantomdb.frontends.graphql.schema.field_types import MANY_DOCUMENTS
 from phantomdb.query.values import ANY

@@ -8,7 +8,7 @@ import pytest
 from graphql import get_introspection_query
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.embedded.database import Database
 from phantomdb.frontends.graphql import cache
 from phantomdb.frontends.graphql.limits import Limits

@@ -15,7 +15,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.query.prepared.statements import Prepared
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.node import brief_waits

@@ -15,7 +15,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.catalog import alteration as alter
 from phantomdb.query.catalog import constraints as key
 from phantomdb.query.catalog import definition as define

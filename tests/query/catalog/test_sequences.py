@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, counter_key
 from phantomdb.query.catalog.objects import Sequence
 from phantomdb.query.catalog.sequences import BLOCK, ROW_ID_BLOCK, SequenceStore

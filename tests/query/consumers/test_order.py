@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.feed import open_feed
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query._ext.rows.write_order import read_marks
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.tables.sharding import shard_tables

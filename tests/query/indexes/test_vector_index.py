@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.errors import InvalidVector, QueryError, RetryableConflict
 from phantomdb.query._ext.search.vector_search import Candidates
 from phantomdb.query.indexes.vectors import ranking, training

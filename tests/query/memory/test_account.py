@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.options import Options
+from phantomdb.core.storage.options import Options
 from phantomdb.core.support import machine, stopping
 from phantomdb.query.arrow.results import ArrowRows
 from phantomdb.query.errors import OutOfQueryMemory

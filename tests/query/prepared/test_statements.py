@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.plan_cache import BoundStatement, PlanCache
 from phantomdb.query.errors import (

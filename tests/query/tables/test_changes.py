@@ -10,7 +10,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.errors import (
     CardinalityViolation,

@@ -11,7 +11,7 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import RetryableConflict, SnapshotTooOld
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.query.errors import UndefinedColumn, UndefinedTable
 from tests.support.blocks import outside

@@ -18,7 +18,7 @@ import phantomdb
 from phantomdb.core._ext.storage.hashing import hash_of
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.limits import FORMAT_ALONE, FORMAT_OF_DEFINITIONS, FORMAT_OF_LARGE_VALUES
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.storage.sharding.router import ROOT

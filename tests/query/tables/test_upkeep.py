@@ -14,7 +14,7 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import DiskFull, RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.catalog import constraints, definition
 from phantomdb.query.catalog.catalog import PUBLIC_ID
 from phantomdb.query.catalog.constraints import ForeignKeyDefinition

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 
 MOMENT = datetime.datetime(2024, 1, 2, 3, 4, 5, 678900)
 ROUNDED = MOMENT.replace(microsecond=679000)

@@ -14,7 +14,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import CommitUnknown, WritesStopped
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage.locks import LockTable
 from phantomdb.protocol import frames
 from phantomdb.protocol.link import Link

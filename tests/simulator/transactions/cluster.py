@@ -20,8 +20,8 @@ from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.runtime.messaging import CONSENSUS, GROUPS, REPORTS
 from phantomdb.cluster.runtime.routes import DETOUR_S
+from phantomdb.cluster.tasks import Coro
 from phantomdb.cluster.transactions.requests import report
-from phantomdb.cluster.transactions.tasks import Coro
 from phantomdb.core.errors import NotLeader, PhantomError
 from tests.simulator.transactions.node import SimulatedNode
 from tests.simulator.world import Network, World

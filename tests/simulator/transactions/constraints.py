@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from random import Random
 
-from phantomdb.cluster.transactions.tasks import Coro
+from phantomdb.cluster.tasks import Coro
 from tests.simulator.invariants import Violation
 from tests.simulator.transactions.history import History, Key, Table
 from tests.simulator.transactions.sessions import Session

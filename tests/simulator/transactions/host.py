@@ -16,12 +16,12 @@ from phantomdb.cluster.frames import Received
 from phantomdb.cluster.runtime.host import Pass, Writer
 from phantomdb.cluster.runtime.messaging import DECODERS, Messaging
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.cluster.transactions.tasks import Future
+from phantomdb.cluster.tasks import Future
 from phantomdb.cluster.work import Call
 from phantomdb.core._ext.sharding.leading import LeadingEngine
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.router import ROOT
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.timestamps import COUNTER_BITS, LOGICAL_BITS
 from tests.simulator.process import Process
 
@@ -56,14 +56,14 @@ class SimulatedHost:
         self.now: Callable[[], float] = machine.now
         self.calls: deque[Call] = deque()
         self._epoch_s = EPOCH_S + machine.world.now - machine.now()
-        self._followed: tuple[LocalStore, int | None] | None = None
+        self._followed: tuple[Store, int | None] | None = None
         self._run_pass: Pass | None = None
         self._next_pass = inf  # in the world's time
 
     def epoch_ns(self) -> int:
         return round((self._epoch_s + self._machine.clock_error_s) * 1e9)
 
-    def follow_time(self, root: LocalStore, epoch_ns: int | None) -> None:
+    def follow_time(self, root: Store, epoch_ns: int | None) -> None:
         self._followed = root, epoch_ns
 
     def _set_clock(self) -> None:

@@ -26,10 +26,10 @@ from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.core.errors import NotLeader
-from phantomdb.core.options import Options
 from phantomdb.core.storage.memory_disk import CrashMode, MemoryFileSystem
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.sharding.splits import Split
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from tests.simulator.invariants import Violation
 from tests.simulator.transactions.host import SimulatedHost, SimulatedMachine, SimulatedTransport, Wires
 from tests.simulator.world import World
@@ -79,7 +79,7 @@ class SimulatedNode(SimulatedMachine):
             value_threshold_bytes=LARGE_BYTES,
             compaction_threads=1,
         )
-        log = StoreLog(LocalStore(FOLDER, options))
+        log = StoreLog(Store(FOLDER, options))
         if self._founders and not log.sections()[-1].members.voters:
             begin_group(log, *self._founders)
         self.host, self.transport = SimulatedHost(self, self.cluster), SimulatedTransport(self.cluster)
@@ -172,7 +172,7 @@ class SimulatedNode(SimulatedMachine):
         self.fail(Violation(f"node {other} has commits that it lacks"))
 
 
-def _no_checkpoint(_arrival: IncomingCheckpoint) -> LocalStore:
+def _no_checkpoint(_arrival: IncomingCheckpoint) -> Store:
     raise Violation("errors: a replica needs a checkpoint")
 
 

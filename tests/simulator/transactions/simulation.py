@@ -23,9 +23,9 @@ from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible, Settings
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.tasks import Coro
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import logger
-from phantomdb.cluster.transactions.tasks import Coro
 from phantomdb.core._ext.sharding.batches import decode
 from phantomdb.core._ext.sharding.leading import LeadingEngine
 from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE

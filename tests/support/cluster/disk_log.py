@@ -12,7 +12,7 @@ from phantomdb.cluster.log import LogFull, Section, State
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import NotLeader
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.verification import operations_of
 from tests.simulator.memory_log import MARK, Entry
 

@@ -15,10 +15,10 @@ from typing import Any
 import phantomdb
 from phantomdb.cluster.node import Node, begin_group
 from phantomdb.cluster.runtime.system_host import SystemHost
+from phantomdb.cluster.runtime.transport import Transport
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.cluster.transport import Transport
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 
 
 def main(folder: str, replica: int) -> None:
@@ -27,7 +27,7 @@ def main(folder: str, replica: int) -> None:
     if replica == 1 and not log.sections()[-1].members.voters:
         begin_group(log, replica)  # the others join it
 
-    def replace(arrival: IncomingCheckpoint) -> LocalStore:
+    def replace(arrival: IncomingCheckpoint) -> Store:
         nonlocal database
         database.close()
         arrival.install(database.store)

@@ -16,9 +16,9 @@ from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.runtime.messaging import CONSENSUS, DECODERS, GROUPS, REQUESTS
+from phantomdb.cluster.tasks import Future
 from phantomdb.cluster.transactions.horizon import SILENT_S
 from phantomdb.cluster.transactions.sweeping import SWEEP_S
-from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.transactions import Isolation
 from tests.simulator.transactions.history import Key, Transaction

@@ -13,7 +13,7 @@ from typing import Any
 
 from phantomdb.client.cluster import ask, nodes_at
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.options import Options
+from phantomdb.core.storage.options import Options
 from phantomdb.server.cluster.database_host import Addresses, DatabaseHost
 from phantomdb.server.keys import FILE_NAME, KeyRing
 from phantomdb.server.listening import listen, reserve

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.paths import TESTS
 from tests.support.postgresql.answers import Answer, Refusal, difference, judge_of, ours, theirs

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from typing import Any
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.query.tables.sharding import shard_tables
 from tests.simulator.local_groups import LocalGroups

@@ -28,7 +28,7 @@ import pymongo
 from pymongo import results
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.protocol import frames
 from phantomdb.protocol.values import packed, unpacked
 from phantomdb.query.values import JSON_NULL, Interval, JsonNull

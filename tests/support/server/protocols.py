@@ -24,7 +24,7 @@ from websockets.typing import Subprotocol
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.protocol import flight_sql, frames
 from phantomdb.query.roles import Role
 from phantomdb.query.sessions.session import Session

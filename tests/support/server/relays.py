@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Any
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.server.node.loop import NodeServer
 
 GUARD_S = 60.0  # against a hang

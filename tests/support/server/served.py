@@ -18,7 +18,7 @@ from starlette.applications import Starlette
 from starlette.routing import Mount
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.server import ServerOptions, application
 from phantomdb.server.connections import HttpServer, http_config
 from phantomdb.server.listening import listen

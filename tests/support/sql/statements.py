@@ -15,7 +15,7 @@ from typing import Any
 
 import phantomdb
 from phantomdb.core.errors import LimitExceeded, PhantomError, RetryableConflict, SnapshotTooOld
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.errors import QueryError
 from tests.support.sql.queries import QUERIES

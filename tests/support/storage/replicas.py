@@ -11,7 +11,7 @@ import phantomdb
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from tests.support.waiting import until
 
 SMALL: dict[str, Any] = {

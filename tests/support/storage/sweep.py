@@ -25,7 +25,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.embedded.database import Database
 
 ROOT = "/db"

@@ -21,7 +21,7 @@ from typing import Any
 import phantomdb
 from phantomdb.core._ext.storage import census
 from phantomdb.core.errors import DatabaseLocked, InvalidArgument, LimitExceeded, RetryableConflict, SnapshotTooOld
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from tests.support.blocks import outside
 
 SMALL: dict[str, Any] = {

@@ -84,7 +84,7 @@ class PosixFileSystem(FileSystem):
 
 @final
 class BridgedFileSystem(FileSystem):
-    """A Python object's files; phantomdb.core.filesystems.FileSystemLike lists the methods it needs."""
+    """A Python object's files; phantomdb.core.storage.filesystems.FileSystemLike lists the methods it needs."""
     def __init__(self, target: object) -> None: ...
     @property
     def target(self) -> object:

@@ -2,7 +2,7 @@
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.storage.locks.holder import LockHolder
-from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.transactions import Isolation
 
@@ -20,9 +20,7 @@ class KeyTransactionFields:
     is_passing: bool  # it is pessimistic, but has gone on past the lock of a neighbour (locks/holder.py)
     _changes_catalog: bool  # query/catalog/storage.py has saved one in it
     _draft_key: bytes  # where that keeps its version until the commit; empty: in the version row
-    def __init__(
-        self, store: LocalStore, isolation: Isolation, holder: LockHolder, age: int | None, as_of: int
-    ) -> None:
+    def __init__(self, store: Store, isolation: Isolation, holder: LockHolder, age: int | None, as_of: int) -> None:
         """`holder`: a new one."""
     def _make_pessimistic(self) -> None: ...
     def begin_waiting(self) -> None:

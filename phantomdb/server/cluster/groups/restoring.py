@@ -26,12 +26,12 @@ from phantomdb.cluster.groups.map import PREFIX as NOTE_PREFIX
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.options import Options
 from phantomdb.core.storage.backlog import Backlog, add_writes, backlog_of
 from phantomdb.core.storage.commits import Write
 from phantomdb.core.storage.consumers import decode, moved
 from phantomdb.core.storage.history import database_of, history_of, save
 from phantomdb.core.storage.limits import FORMAT_OF_LARGE_VALUES, KV_PREFIX
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.read_only import naming_originals
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.storage.transactions import KeyTransaction, run

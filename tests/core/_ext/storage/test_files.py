@@ -29,7 +29,7 @@ from phantomdb.core._ext.storage.disk.files import (
     PosixFileSystem,
     maps_files_on,
 )
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.support.system import IS_PORTABLE
 from tests.support.paths import environment
 

@@ -29,7 +29,7 @@ from phantomdb.core.errors import (
     NewerFormat,
     WritesStopped,
 )
-from phantomdb.core.filesystems import FaultyFileSystem, FileLike, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, FileLike, MemoryFileSystem
 
 SEGMENT = 4096
 RECORD = 224  # bytes that a payload of 200 takes

@@ -8,7 +8,7 @@ import pytest
 
 from phantomdb.core._ext.storage.disk.files import BridgedFileSystem
 from phantomdb.core._ext.storage.probes.log import LogProbe
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.memory_disk import CrashMode
 
 SEGMENT = 4096

@@ -12,7 +12,7 @@ from phantomdb.core._ext.storage.disk.files import BridgedFileSystem, FileSystem
 from phantomdb.core._ext.storage.log.reader import LogFeed
 from phantomdb.core._ext.storage.probes.log import LogProbe
 from phantomdb.core.errors import DiskFull, InvalidArgument, WritesStopped
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage.memory_disk import CrashMode
 
 SEGMENT = 4096

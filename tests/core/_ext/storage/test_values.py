@@ -25,7 +25,7 @@ from phantomdb.core.errors import (
     StorageError,
     WritesStopped,
 )
-from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 
 MIB = 1 << 20
 HEADER, RECORD_HEADER = 32, 16

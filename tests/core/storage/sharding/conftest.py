@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.tables.sharding import shard_tables
 from tests.simulator.local_groups import LocalGroups
 

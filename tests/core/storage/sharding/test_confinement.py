@@ -11,7 +11,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.catalog.objects import ShardPrefix
 from phantomdb.query.errors import ForeignKeyViolation, QueryError
 from tests.simulator.local_groups import LocalGroups

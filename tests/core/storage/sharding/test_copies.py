@@ -12,7 +12,7 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import GroupUnavailable, RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.storage.sharding import changes, moves
 from phantomdb.core.storage.sharding.copier import Copier, Outdated

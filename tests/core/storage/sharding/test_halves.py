@@ -13,22 +13,22 @@ from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core._ext.sharding.batches import encode, encode_range
 from phantomdb.core._ext.sharding.own_data import own_rows
 from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE
-from phantomdb.core.options import Options
 from phantomdb.core.storage.file_names import UNFINISHED
 from phantomdb.core.storage.manifest import database_exists
 from phantomdb.core.storage.memory_disk import MemoryFileSystem
+from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.sharding.messages import Part, Read, encode_request
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import PREFIXES_PER_HASH_SLOT, HashSlotsMoved, MustWait, Step
 from phantomdb.core.storage.sharding.splits import HashSlotsChanged, copy_hash_slots, drop_hash_slots
-from phantomdb.core.storage.store import LocalStore, commit_clock_ts
+from phantomdb.core.storage.store import Store, commit_clock_ts
 
 LOWER, UPPER, ALL = range(2), range(2, 4), range(32)
 EVERYTHING = encode_range(b"t", b"u")
 
 
-def opened(disk: MemoryFileSystem, path: str) -> LocalStore:
-    return LocalStore(
+def opened(disk: MemoryFileSystem, path: str) -> Store:
+    return Store(
         path,
         Options(
             file_system=disk,
@@ -42,7 +42,7 @@ def opened(disk: MemoryFileSystem, path: str) -> LocalStore:
     )
 
 
-def rows_of(store: LocalStore, hash_slots: range = ALL, timestamp: int = 0) -> dict[bytes, bytes]:
+def rows_of(store: Store, hash_slots: range = ALL, timestamp: int = 0) -> dict[bytes, bytes]:
     return dict(own_rows(store.engine, ord("t"), b"", timestamp or store.engine.visible_timestamp, hash_slots))
 
 

@@ -10,7 +10,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, ROOT
 from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range

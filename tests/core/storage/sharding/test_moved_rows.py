@@ -11,9 +11,9 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import GroupUnavailable
-from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.commits import Commits, snapshot_of
 from phantomdb.core.storage.feed import open_feed
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding import changes, feed, moved_rows
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.tables.changes import watch_rows

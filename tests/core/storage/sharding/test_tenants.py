@@ -18,7 +18,7 @@ from graphql import get_introspection_query
 
 import phantomdb
 from phantomdb.core.errors import GroupUnavailable, PhantomError, RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES
 from phantomdb.core.storage.sharding.router import ROOT
 from phantomdb.frontends.document.collection import Collection

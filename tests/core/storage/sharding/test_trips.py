@@ -10,7 +10,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding import fetching
 from phantomdb.query.errors import ForeignKeyViolation, UniqueViolation
 from phantomdb.query.tables.sharding import shard_tables

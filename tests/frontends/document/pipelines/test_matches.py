@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.calls.runner import CollectionRunner
 from phantomdb.frontends.document.planning import plans
 

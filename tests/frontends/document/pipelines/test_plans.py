@@ -10,7 +10,7 @@ import pytest
 from bson import Decimal128
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document import pipelines
 from phantomdb.frontends.document.planning import plans
 

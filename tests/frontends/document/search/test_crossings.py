@@ -14,7 +14,7 @@ import pytest
 from pymongo.errors import OperationFailure
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.errors import InsufficientPrivilege, QueryError, RetryableConflict
 from phantomdb.frontends.document.storage.documents import PlainDocuments
 from phantomdb.query.indexes.sharding import answering

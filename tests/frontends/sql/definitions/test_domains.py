@@ -7,7 +7,7 @@ import io
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.errors import ConstraintFailure
 from phantomdb.query.catalog.codec import decode, encode
 from phantomdb.query.catalog.objects import Check, Column, Domain, Function, FunctionParameter, StoredExpression

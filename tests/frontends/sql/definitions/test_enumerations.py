@@ -10,7 +10,7 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query import errors as e
 from phantomdb.query.catalog.codec import decode, encode

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.routines import run
 from phantomdb.query.errors import InsufficientPrivilege

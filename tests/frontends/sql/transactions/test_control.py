@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 import pytest
 
 import phantomdb
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.errors import ForeignKeyViolation, UniqueViolation
 from phantomdb.query.prepared.control import Control
 

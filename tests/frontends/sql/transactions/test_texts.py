@@ -96,7 +96,10 @@ def test_a_text_that_meets_a_conflict_runs_again(sql: SqlSession) -> None:
 
 def test_a_text_may_exceed_the_memory_of_a_transaction() -> None:
     with phantomdb.open(
-        "/db", file_system=phantomdb.core.filesystems.MemoryFileSystem(), durability="none", memtable_bytes=1 << 20
+        "/db",
+        file_system=phantomdb.core.storage.filesystems.MemoryFileSystem(),
+        durability="none",
+        memtable_bytes=1 << 20,
     ) as db:
         sql = SqlSession(db.session())
         rows = "INSERT INTO t SELECT n, repeat('x', 100) FROM generate_series({}, {}) n"

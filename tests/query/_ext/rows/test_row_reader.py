@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core.errors import CorruptionError, LimitExceeded, RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query._ext.rows import row_reader
 from phantomdb.query._ext.rows.row_expressions import Constant, EvaluationContext
 from phantomdb.query._ext.rows.row_operators import Operator, RowProgram

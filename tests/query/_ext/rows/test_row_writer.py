@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 import phantomdb
 from phantomdb.core._ext.support.giving_up import GiveUp
 from phantomdb.core.errors import LimitExceeded, RetryableConflict, TransactionClosed
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query._ext.rows.row_changes import OnConflict, RowInsert
 from phantomdb.query._ext.rows.writes import begin
 from phantomdb.query.catalog.keys import CATALOG_PREFIX

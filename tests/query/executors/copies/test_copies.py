@@ -11,7 +11,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query._ext.rows.arrow.reader import FROM_IDENTITY, ArrowColumn, ArrowReader
 from phantomdb.query.errors import NumericTooWide
 from phantomdb.query.executors.copies import changes, manager

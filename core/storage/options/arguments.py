@@ -6,8 +6,8 @@ import os
 from typing import TypedDict
 
 from phantomdb.core._ext.storage.disk.files import FileSystem
-from phantomdb.core.filesystems import FileSystemLike
-from phantomdb.core.options import Compression, Durability
+from phantomdb.core.storage.filesystems import FileSystemLike
+from phantomdb.core.storage.options import Compression, Durability
 
 
 class OptionArguments(TypedDict, total=False):

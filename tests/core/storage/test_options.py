@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.options import Options
 from phantomdb.core.storage import limits
+from phantomdb.core.storage.filesystems import MemoryFileSystem
+from phantomdb.core.storage.options import Options
 from phantomdb.server import ServerOptions
 
 BOUNDED = [

@@ -14,7 +14,7 @@ from phantomdb.core.support.declarations import Declared, choice, flag, folder, 
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk.files import FileSystem
-    from phantomdb.core.filesystems import FileSystemLike
+    from phantomdb.core.storage.filesystems import FileSystemLike
 
 Durability = Literal["commit", "interval", "none"]
 Compression = Literal["lz4", "none"]
@@ -204,7 +204,7 @@ class Options(Declared):
         Declared.__post_init__(self)  # super() fails in a dataclass with slots
         if self.file_system is not None and not callable(getattr(self.file_system, "open", None)):
             raise InvalidArgument(
-                f"file_system must be an object like phantomdb.core.filesystems.MemoryFileSystem, "
+                f"file_system must be an object like phantomdb.core.storage.filesystems.MemoryFileSystem, "
                 f"not {self.file_system!r}"
             )
         if not self.level0_compaction_count <= self.level0_slowdown_count < self.level0_stop_count:
