@@ -12,6 +12,8 @@ from __future__ import annotations
 
 import sys
 
+from phantomdb.query import BUNDLED as _BUNDLED
+
 TYPE_CHECKING = False  # replaces typing's, whose import takes longer than all the rest here
 
 if TYPE_CHECKING:
@@ -104,6 +106,24 @@ _MODULES = {
     **dict.fromkeys(("UNSET", "Unset"), "query.python_functions.unset"),
     "__version__": "core.version",
     **{name: name for name in ("aio", "client", "core", "dbapi", "errors", "frontends", "plugin", "query", "server")},
+}
+
+# Our own plug-ins, as another package would declare its entry points. Each may be missing from an installation.
+_BUNDLED["phantomdb.frontends"] = {
+    "document": "phantomdb.frontends.document.frontend:DocumentFrontend",
+    "graphql": "phantomdb.frontends.graphql.frontend:GraphqlFrontend",
+    "postgres": "phantomdb.frontends.postgres.frontend:PostgresFrontend",
+    "sql": "phantomdb.frontends.sql.frontend:SqlFrontend",
+}
+_BUNDLED["phantomdb.services"] = {
+    "collections": "phantomdb.frontends.document.frontend:collection_in",
+    "validator": "phantomdb.frontends.document.filters.validators:Validator",
+    "interpreter": "phantomdb.frontends.sql.routines.run:Interpreter",
+    "settings": "phantomdb.frontends.sql.frontend:settings_of",
+    "change binder": "phantomdb.frontends.sql.foreign_changes:bind_change",
+    "inliner": "phantomdb.frontends.sql.routines.plans:with_bodies",
+    "inlined functions": "phantomdb.frontends.sql.routines.plans:functions_inlined",
+    "files": "phantomdb.files.service",
 }
 
 

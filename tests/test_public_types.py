@@ -16,7 +16,7 @@ import phantomdb
 from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.options.arguments import OptionArguments
 from phantomdb.files.arguments import DialectArguments
-from phantomdb.files.detection.source import Dialect
+from phantomdb.query.loading.formats import Dialect
 
 ROOT = Path(__file__).resolve().parent.parent
 # A line that must be refused ends with the code of mypy's error.

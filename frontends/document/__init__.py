@@ -3,8 +3,3 @@
 Pure functions from documents to documents; collections stand on them. Its modules import PyMongo's `bson`,
 whose classes documents hold. docs/data/documents.md says what is there.
 """
-
-SERVICES = {
-    "collections": "phantomdb.frontends.document.frontend:collection_in",
-    "validator": "phantomdb.frontends.document.filters.validators:Validator",
-}

@@ -398,8 +398,8 @@ def import_(
     """
     from phantomdb.cli import transfer
     from phantomdb.core.errors import InvalidArgument
-    from phantomdb.files.detection.source import Dialect
     from phantomdb.files.importing import Import
+    from phantomdb.query.loading.formats import Dialect
     from phantomdb.query.loading.names import Name
 
     modes = [name for name, chosen in (("create", create), ("append", append), ("replace", replace)) if chosen]

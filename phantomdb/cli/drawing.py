@@ -155,7 +155,7 @@ def markdown(result: Rows) -> str:
 
 def _file(kind: str, result: Rows) -> str:
     from phantomdb.files.export import write
-    from phantomdb.files.files import FileFormat
+    from phantomdb.query.loading.formats import FileFormat
     from phantomdb.query.result import result_of
 
     file = io.BytesIO()

@@ -23,8 +23,8 @@ from phantomdb.cli.output import print_table, row_progress
 from phantomdb.cli.targets import opened
 from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.files.export import PACKED, appearing, packing, write_named
-from phantomdb.files.files import FileFormat
 from phantomdb.files.importing import FILLING_MODES, Import, Importer, rows_text
+from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.loading.names import Name
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ def format_of(
     encoding: str = "utf-8",
 ) -> FileFormat:
     """The file's format, from the options or else from its extension. Raises InvalidArgument."""
-    from phantomdb.files.files import encoding_named
+    from phantomdb.query.loading.formats import encoding_named
 
     packed = Path(path).suffix.lower() in PACKED
     suffix = Path(Path(path).stem if packed else path).suffix.lower()

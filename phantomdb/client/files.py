@@ -26,7 +26,7 @@ from phantomdb.protocol.values import packed
 
 if TYPE_CHECKING:
     from phantomdb.files import importing
-    from phantomdb.files.files import FileFormat
+    from phantomdb.query.loading.formats import FileFormat
     from phantomdb.query.values.parameters import Parameters
 
 T = TypeVar("T")

@@ -11,8 +11,9 @@ from contextlib import contextmanager
 from functools import partial
 
 from phantomdb.core.support import system
-from phantomdb.files.files import BLOCK_BYTES, count_lines, encoding_named, opened
+from phantomdb.files.files import BLOCK_BYTES, count_lines, opened
 from phantomdb.query.errors import CharacterNotInRepertoire
+from phantomdb.query.loading.formats import encoding_named
 
 Option = Callable[[str, str], str]  # writes an option and its value as the caller does
 HEAD_BYTES = 4096

@@ -18,12 +18,14 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core.errors import StorageError
-from phantomdb.files.files import FileFormat, opened
+from phantomdb.files.files import opened
 from phantomdb.query._ext.kernels.dates import session_zone
 from phantomdb.query._ext.wire.field_writer import WATCH_ESCAPES, Columns, LineFormat, RowWriter
 from phantomdb.query.errors import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
 from phantomdb.query.loading.column_names import unique_names
+from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.memory.portions import portions, unconverted
+from phantomdb.query.plugins.services import service
 from phantomdb.query.result import RowStream
 from phantomdb.query.values import TEXT
 from phantomdb.query.values.json_outputs import json_lines
@@ -32,6 +34,8 @@ from phantomdb.query.wire.nul_characters import may_hold_nul, require_no_nul
 
 if TYPE_CHECKING:
     import pyarrow as pa
+
+    from phantomdb.query.sessions.session import Session
 
 Rows = TypeVar("Rows", bound=Sized)
 BATCH_ROWS = 1000
@@ -100,11 +104,21 @@ def write_named(sql: Any, what: str, file: IO[bytes], file_format: FileFormat, r
 
     match = find(sql.session, name_of(sql.session, what)) if file_format.kind == "jsonl" else None
     if match is not None and isinstance(match[1], Table) and match[1].is_flexible:
-        from phantomdb.query.loading.documents import export_documents
-
         with as_collection(sql.session, match[0]) as name:
             return export_documents(sql.session, name, file, report)
     count: int = sql.stream(selection(sql, what), lambda rows: write(rows, file, file_format, report))
+    return count
+
+
+def export_documents(session: Session, name: str, file: IO[bytes], report: Report | None = None) -> int:
+    """Writes a document a line in Extended JSON, as mongoexport does."""
+    from bson import json_util
+
+    count = 0
+    for count, document in enumerate(service("collections")(session, name).find(), 1):
+        file.write(json_util.dumps(document, json_options=json_util.RELAXED_JSON_OPTIONS).encode() + b"\n")
+        if report is not None and not count % BATCH_ROWS:
+            report(count)
     return count
 
 

@@ -1,53 +1,22 @@
-"""What all file formats share: the description of a format, and helpers to open files and check rows."""
+"""What all file formats share: helpers to open files and check rows."""
 
 from __future__ import annotations
 
-import codecs
 import io
 import os
-import re
 import shutil
 import stat
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from typing import IO, Any
 
-from msgspec import Struct
-
 from phantomdb.core.errors import FileMissing, LimitExceeded, StorageError
 from phantomdb.core.support import system
-from phantomdb.query.errors import BadFileFormat, InvalidParameterValue
-from phantomdb.query.values.styles import Styles
+from phantomdb.query.errors import BadFileFormat
 
 BLOCK_BYTES = 4 << 20
 BATCH_ROWS = 65_536
 Report = Callable[[int], None]  # bytes so far
-
-
-class FileFormat(Struct, frozen=True):
-    """How a file is written; the defaults of `delimiter` and `null` depend on the kind."""
-
-    kind: str = "text"  # text, csv, jsonl, parquet, arrow; for writing also: arrow stream
-    delimiter: str = "\t"
-    null: str = "\\N"
-    quote: str = '"'
-    has_header: bool = False
-    matches_header: bool = False  # the names of the header must be those of the columns
-    encoding: str = "utf-8"
-    has_escapes: bool = False  # csv: quotes inside a cell have `escape` before them
-    escape: str = "\\"
-    is_padded: bool = False  # blanks around cells are padding
-    first_line: int = 1  # the lines above it are skipped
-    end: int | None = None  # the bytes to read, if notes follow the table
-    other_null: str = ""  # another word for NULL
-    quotes_all: bool = False  # every cell is quoted, NULLs too
-    drops_empty: bool = False  # rows without any value are skipped
-    is_for_people: bool = False  # csv, for writing: keeps spreadsheets from evaluating texts
-    force_quote: Sequence[str] = ()  # csv: the columns of these options of COPY; * is all
-    force_null: Sequence[str] = ()
-    force_not_null: Sequence[str] = ()
-    doubles_quotes: bool = True  # csv: two quotes inside a quoted cell mean one, even if it `has_escapes`
-    styles: Styles | None = None  # text and csv, for writing: the session's forms of dates, intervals and bytes
 
 
 class _ReportingFile(io.FileIO):
@@ -130,15 +99,3 @@ def match_header(header: Sequence[str], names: Sequence[str]) -> None:
     for position, (heading, name) in enumerate(zip(header, names, strict=True), 1):
         if heading != name:
             raise BadFileFormat(f'line 1: column {position} of the header is "{heading}", expected "{name}"')
-
-
-def encoding_named(name: str, *, is_any: bool = False) -> str:
-    """Python's name for an encoding. A line break must be one byte in it, unless `is_any`. May raise
-    InvalidParameterValue."""
-    try:
-        encoding = codecs.lookup(re.sub(r"(?i)^win(?=\d)", "cp", name.upper().replace("SQL_ASCII", "ascii"))).name
-        if "\n".encode(encoding) == b"\n" or (is_any and b"\n" in "\n".encode(encoding)):
-            return encoding
-    except (LookupError, ValueError):
-        pass
-    raise InvalidParameterValue(f'"{name}" is not a valid encoding name')

@@ -23,7 +23,7 @@ from msgspec.structs import asdict
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, PhantomError
 from phantomdb.core.support.stopping import check
 from phantomdb.files.arguments import check_load, check_options, warn_of
-from phantomdb.files.detection.source import OPTIONS, Dialect, SourceFile, opened_source
+from phantomdb.files.detection.source import OPTIONS, SourceFile, opened_source
 from phantomdb.files.formats import json
 from phantomdb.query.catalog.names import MAX_NAME_BYTES
 from phantomdb.query.errors import (
@@ -44,6 +44,7 @@ from phantomdb.query.errors import (
 )
 from phantomdb.query.functions.text.quoting import quote_ident
 from phantomdb.query.loading.column_names import names_of_columns, unique_names
+from phantomdb.query.loading.formats import Dialect
 from phantomdb.query.loading.load import load_accepted, load_batches
 from phantomdb.query.loading.names import Name, as_collection, find, find_table, name_of
 from phantomdb.query.loading.replay import Rereading

@@ -19,6 +19,7 @@ _PACKAGES = (
     "phantomdb.core",
     "phantomdb.query",
     "phantomdb.embedded",
+    "phantomdb.files",
     "phantomdb.frontends",
     "phantomdb.server.node",
     "pgparse",

@@ -1,4 +1,4 @@
-"""Collections and files: a document a line in Extended JSON, as mongoexport writes them; other formats as rows."""
+"""Loads into collections: each row of a batch becomes a document."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import datetime
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from decimal import Decimal
 from itertools import islice
-from typing import IO, TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 from phantomdb.query.loading.exact_casts import decimal128
@@ -22,17 +22,6 @@ if TYPE_CHECKING:
 BATCH_ROWS = 1000
 WHOLE = "_doc"  # the column that has the whole document, in an export as a table
 Document = dict[str, Any]
-
-
-def export_documents(session: Session, name: str, file: IO[bytes], report: Callable[[int], None] | None = None) -> int:
-    from bson import json_util
-
-    count = 0
-    for count, document in enumerate(service("collections")(session, name).find(), 1):
-        file.write(json_util.dumps(document, json_options=json_util.RELAXED_JSON_OPTIONS).encode() + b"\n")
-        if report is not None and not count % BATCH_ROWS:
-            report(count)
-    return count
 
 
 def import_documents(

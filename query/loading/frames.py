@@ -7,8 +7,10 @@ here first.
 
 from __future__ import annotations
 
+import json
+import re
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
@@ -24,6 +26,7 @@ if TYPE_CHECKING:
 
 BIGINTS = range(-1 << 63, 1 << 63)
 GAPS = b"phantomdb.gaps"  # in the metadata of a field: a byte for each row, set if its dict lacks the key
+_PANDAS_INDEX = re.compile(r"__index_level_\d+__")
 
 
 def reader_of(data: Any) -> pa.RecordBatchReader:
@@ -175,3 +178,37 @@ def _elements(values: Iterable[Any]) -> Iterator[object]:
             yield from _elements(value)
         elif value is not None:
             yield value
+
+
+def columns_of(schema: pa.Schema) -> list[str]:
+    """The column names, without the row numbers that pandas adds to a filtered frame."""
+    import pyarrow as pa
+
+    return [
+        name
+        for name in schema.names
+        if not _PANDAS_INDEX.fullmatch(name)
+        or not _has_unnamed_index(schema, name)
+        or not pa.types.is_integer(schema.field(name).type)
+    ]
+
+
+def refuse_periods(schema: pa.Schema, names: Collection[str]) -> None:
+    """Raises DatatypeMismatch if one of these columns has periods of pandas, which Arrow holds as counts since 1970.
+    Unless the program has made pandas register the type, only the field's metadata tells."""
+    for field in schema:
+        type_ = getattr(field.type, "value_type", field.type)  # of a categorical column
+        unregistered = (field.metadata or {}).get(b"ARROW:extension:name", b"").decode(errors="replace")
+        if field.name in names and getattr(type_, "extension_name", unregistered) == "pandas.period":
+            raise DatatypeMismatch(
+                f'column "{field.name}" has periods of pandas, which would arrive as plain numbers; '
+                "convert them with astype(str) or to_timestamp()",
+                column=field.name,
+            )
+
+
+def _has_unnamed_index(schema: pa.Schema, name: str) -> bool:
+    metadata = json.loads((schema.metadata or {}).get(b"pandas", b"{}"))
+    return name in metadata.get("index_columns", ()) and not any(
+        column.get("field_name") == name and column.get("name") for column in metadata.get("columns", ())
+    )

@@ -22,7 +22,6 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import LimitExceeded, PhantomError, RetryableConflict
 from phantomdb.core.storage.locks import Mode
 from phantomdb.core.support.stopping import check
-from phantomdb.files.formats.columnar import columns_of, refuse_periods
 from phantomdb.query._ext.rows.arrow.writer import encode_rows, insert_rows
 from phantomdb.query._ext.rows.large_values.writing import separated
 from phantomdb.query._ext.rows.packed_pairs import DistinctPairs
@@ -42,7 +41,7 @@ from phantomdb.query.errors import (
 from phantomdb.query.functions.text.quoting import quote_ident
 from phantomdb.query.indexes.keys import ByteRange, Row
 from phantomdb.query.loading.documents import WHOLE, documents_of, import_documents
-from phantomdb.query.loading.frames import GAPS, reader_of
+from phantomdb.query.loading.frames import GAPS, columns_of, reader_of, refuse_periods
 from phantomdb.query.loading.names import Name, as_collection, find_table, name_of
 from phantomdb.query.loading.replay import CannotRepeat, Rereading, repeatable
 from phantomdb.query.loading.runs import Pair, SortedRuns

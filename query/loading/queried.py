@@ -5,21 +5,14 @@ They get the types that load() would give a new table, and their values pass the
 
 from __future__ import annotations
 
-import os
-import weakref
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack
 from functools import partial
-from typing import IO, TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.support.stopping import check
-from phantomdb.files.detection.source import Dialect, opened_source
-from phantomdb.files.formats import columnar
 from phantomdb.query.arrow.columns import arrow_type, is_open, to_arrow
-from phantomdb.query.errors import BadFileFormat
 from phantomdb.query.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
-from phantomdb.query.loading.column_names import names_of_columns
-from phantomdb.query.loading.frames import reader_of
+from phantomdb.query.loading.frames import columns_of, reader_of, refuse_periods
 from phantomdb.query.loading.values import Batch, column_type, plain_array
 from phantomdb.query.values import NUMERIC, Kind, Type
 
@@ -29,7 +22,6 @@ if TYPE_CHECKING:
     from phantomdb.query.loading.values import ColumnData
 
 BATCH_ROWS = 65_536
-FILE_ROW_BYTES = 20  # assumed, for an estimate of the rows of a file
 _PLAIN_NUMBER = r"^-?\d+(\.\d+)?$"
 _AS_THEY_ARE = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIMESTAMP})
 
@@ -135,8 +127,8 @@ def _array(batch: Batch, position: int, type_: Type) -> pa.Array:
 def arrow_table(data: object) -> pa.Table:
     """The columns of anything that load() takes. Raises DatatypeMismatch."""
     table = reader_of(data).read_all()
-    names = columnar.columns_of(table.schema)
-    columnar.refuse_periods(table.schema, names)
+    names = columns_of(table.schema)
+    refuse_periods(table.schema, names)
     return table.select(names)
 
 
@@ -147,50 +139,22 @@ def frame_of(data: object) -> Frame:
     def read(positions: Sequence[int]) -> Iterator[Batch]:
         first = 1
         for batch in table.to_batches(BATCH_ROWS):
-            yield _chosen(Batch(table.column_names, batch.columns, batch.num_rows, partial(_locate, first)), positions)
+            yield projected(
+                Batch(table.column_names, batch.columns, batch.num_rows, partial(_locate, first)), positions
+            )
             first += batch.num_rows
 
     return Frame(table.column_names, [column_type(field.type) for field in table.schema], table.num_rows, read)
 
 
-def _chosen(batch: Batch, positions: Sequence[int]) -> Batch:
+def projected(batch: Batch, positions: Sequence[int]) -> Batch:
+    """The columns of a batch at these positions."""
     names, columns = [batch.names[at] for at in positions], [batch.columns[at] for at in positions]
     return Batch(names, columns, batch.row_count, batch.locate, batch.is_converted)
 
 
 def _locate(first: int, row: int) -> str:
     return f"row {first + row}"
-
-
-def file_frame(file: str | IO[bytes], name: str, dialect: Dialect, folder: str | None) -> Frame:
-    """A file whose format is detected. It is read in full for its types, unless it states them, and then by each scan.
-    `folder`: for temporary files, which last as long as the frame. Raises the errors of an import."""
-    with ExitStack() as stack:
-        source = stack.enter_context(opened_source(file, dialect, name=name, option=_option, folder=folder))
-        if not source.names:
-            raise BadFileFormat(f"{name} is empty: no columns can be found in it")
-        types = source.look(lambda _bytes: check())
-
-        def read(positions: Sequence[int]) -> Iterator[Batch]:
-            if source.kind not in ("parquet", "arrow"):
-                return (_chosen(batch, positions) for batch in source.batches())
-            names = [source.names[position] for position in positions or (0,)]
-            return columnar.batches(source.path, source.kind, names, is_named=True)[1]
-
-        estimated_rows = 1 + os.path.getsize(source.path) // FILE_ROW_BYTES
-        frame = Frame(names_of_columns(source.names), types, estimated_rows, read, source.notes)
-        weakref.finalize(frame, stack.pop_all().close)
-    return frame
-
-
-def _option(name: str, value: str) -> str:
-    """An option as read_file() takes it."""
-    if name == "header":
-        return f"header => {str(value == 'yes').lower()}"
-    if name == "type":
-        return f"a table with the column {value.replace('=', ' ')}, and COPY"
-    label = {"null": '"null"', "format": "kind"}.get(name, name)
-    return f"skip => {value}" if name == "skip" else f"{label} => '{value}'"
 
 
 def repeatable(data: object) -> object:

@@ -1,19 +1,16 @@
 """What the core and other frontends need of a language, without knowing which frontend provides it.
 
-A frontend registers a service as an entry point of the group phantomdb.services. Those that come with PhantomDB list
-theirs in the same form, as SERVICES of their package, because that is faster to read.
+A frontend registers a service as an entry point of the group phantomdb.services.
 """
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache
-from importlib import import_module
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, overload
 
 from phantomdb.query.errors import FeatureNotSupported
-from phantomdb.query.plugins import loading
+from phantomdb.query.support import entry_points
 
 if TYPE_CHECKING:
     from phantomdb.query.access.rights import Rights
@@ -112,26 +109,12 @@ def service(name: Literal["inlined functions"]) -> Callable[[Catalog, StoredExpr
 def service(name: str) -> Any:
     """What a frontend has registered under this name. The first three kinds take a session. Raises FeatureNotSupported
     if no installed frontend provides it."""
-    return _find(name)
+    return provided(name)
 
 
 @cache
-def _find(name: str) -> Any:
-    if name in (bundled := _bundled()):
-        module, _, attribute = bundled[name].partition(":")
-        return getattr(import_module(module), attribute)
-    from importlib import metadata  # it takes as long to load as a frontend
-
-    for entry in metadata.entry_points(group=GROUP, name=name):
-        with loading(entry):
-            return entry.load()
-    raise FeatureNotSupported(f'no installed frontend provides "{name}"')
-
-
-@cache
-def _bundled() -> dict[str, str]:
-    frontends, found = import_module("phantomdb.frontends"), dict[str, str]()
-    for name in sorted(os.listdir(frontends.__path__[0])):
-        if name.isidentifier() and not name.startswith("_"):
-            found |= getattr(import_module(f"{frontends.__name__}.{name}"), "SERVICES", {})
+def provided(name: str) -> Any:
+    """service() for a higher room, which states the interface itself."""
+    if (found := entry_points.load(GROUP, name)) is None:
+        raise FeatureNotSupported(f'no installed frontend provides "{name}"')
     return found

@@ -17,7 +17,7 @@ from phantomdb import dbapi
 from phantomdb.client import connection, files
 from phantomdb.client.dialing import Dialer
 from phantomdb.client.errors import AnswerLost, CommitUnknown, ConnectionLost, TransactionLost
-from phantomdb.files.files import FileFormat
+from phantomdb.query.loading.formats import FileFormat
 from phantomdb.server.node import calls
 from tests.support.server.relays import Relay, Served
 

@@ -11,10 +11,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from phantomdb.files._ext.csv_records import records_end
-from phantomdb.files.files import FileFormat
 from phantomdb.files.formats import csv as csv_files
 from phantomdb.files.formats.batches import batches_of, header_of
 from phantomdb.query.errors import BadFileFormat
+from phantomdb.query.loading.formats import FileFormat
 
 FORM = FileFormat("csv", ",", "", has_header=True)
 CELLS = st.text(st.sampled_from('ab1",\r\n \té'), max_size=8)

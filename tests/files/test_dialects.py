@@ -19,9 +19,10 @@ import xlsxwriter
 
 import phantomdb
 from phantomdb.errors import FileGuess
-from phantomdb.files.detection.source import Dialect, SourceFile, opened_source
+from phantomdb.files.detection.source import SourceFile, opened_source
 from phantomdb.query.errors import AmbiguousFile, BadFileFormat, CharacterNotInRepertoire, UndefinedColumn
 from phantomdb.query.loading.column_names import names_of_columns
+from phantomdb.query.loading.formats import Dialect
 
 DAY = datetime.date(2024, 3, 5)
 

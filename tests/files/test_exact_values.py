@@ -14,10 +14,10 @@ import pyarrow.parquet
 import pytest
 import xlsxwriter
 
-from phantomdb.files.detection.source import Dialect
 from phantomdb.files.importing import Import, Importer, Quiet
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.errors import AmbiguousFile, InvalidParameterValue
+from phantomdb.query.loading.formats import Dialect
 from phantomdb.query.loading.names import Name
 
 pytestmark = pytest.mark.slow

@@ -18,7 +18,6 @@ from phantomdb import aio
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.errors import FileGuess
 from phantomdb.files.export import write_named
-from phantomdb.files.files import FileFormat
 from phantomdb.query.errors import (
     BadFileFormat,
     InvalidParameterValue,
@@ -26,6 +25,7 @@ from phantomdb.query.errors import (
     UndefinedSchema,
     WrongObjectType,
 )
+from phantomdb.query.loading.formats import FileFormat
 from tests.support.server.relays import Served
 
 FRAME = pa.table({"n": [2]})

@@ -15,8 +15,8 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.files.formats.columnar import refuse_periods
 from phantomdb.query.errors import DatatypeMismatch
+from phantomdb.query.loading.frames import refuse_periods
 from tests.support.server.relays import Served
 
 ID = 2**60 + 1  # no float has these digits

@@ -20,7 +20,6 @@ import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.embedded.database import Database
 from phantomdb.files._ext import csv_records
-from phantomdb.files.files import FileFormat
 from phantomdb.frontends.graphql._ext import graphql_text
 from phantomdb.frontends.postgres.conversation import PostgresConversation
 from phantomdb.frontends.sql._ext import sql_text
@@ -30,6 +29,7 @@ from phantomdb.protocol.values import codec, packed, unpacked
 from phantomdb.query._ext.text import hstore_text, json_fractions, json_parsing
 from phantomdb.query._ext.wire.field_reader import binary_rows, text_rows
 from phantomdb.query.errors import QueryError
+from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.values import INT, JSON, NUMERIC, TEXT, array
 from phantomdb.query.wire.fields import reader_of
 from tests.support.postgresql import wire

@@ -12,10 +12,10 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.files.files import FileFormat
 from phantomdb.files.importing import Import
 from phantomdb.protocol import calls
 from phantomdb.protocol.link import Link
+from phantomdb.query.loading.formats import FileFormat
 from phantomdb.server.node.calls import Calls
 from tests.support.server.served import shared_database
 

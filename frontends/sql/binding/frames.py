@@ -10,14 +10,15 @@ import weakref
 from collections.abc import Sequence
 from typing import IO, TYPE_CHECKING, Any
 
-from phantomdb.files.detection.source import Dialect
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder, BaseQueryBinder, Running
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.given_files import FRAME_PATH, READERS, client_files, is_frame
 from phantomdb.frontends.sql.syntax.parse import location_of
 from phantomdb.query._ext.rows.row_expressions import EvaluationContext
 from phantomdb.query.errors import FeatureNotSupported, InvalidParameterValue, UndefinedFunction
-from phantomdb.query.loading.queried import Frame, file_frame, frame_of
+from phantomdb.query.loading.files import files
+from phantomdb.query.loading.formats import Dialect
+from phantomdb.query.loading.queried import Frame, frame_of
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.evaluate import compile_expression
 from phantomdb.query.plans.facts import ROUTINE, SUBQUERY, facts
@@ -60,7 +61,8 @@ def read_file(binder: BaseExpressionBinder, name: str, arguments: Sequence[pg.No
     elif given is not None and path.startswith(FRAME_PATH):
         frame = frame_of(_uploaded(given))
     else:
-        frame = file_frame(given or path, path, Dialect(**options), session.engine.store.options.temporary_folder)
+        folder = session.engine.store.options.temporary_folder
+        frame = files().frame(given or path, path, Dialect(**options), folder)
     session.notices += [note for note in frame.notes if note not in session.notices]
     return _scan(binder.queries, path, frame)
 

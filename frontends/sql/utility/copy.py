@@ -15,16 +15,10 @@ from __future__ import annotations
 import io
 import os
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext
 from typing import IO, TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.files.arguments import option_of_copy
-from phantomdb.files.decoding import advice, in_utf8, require_text
-from phantomdb.files.export import appearing, export, write
-from phantomdb.files.files import FileFormat, encoding_named, nesting_checked, rereadable
-from phantomdb.files.formats.batches import batches_of
 from phantomdb.frontends.sql.binding.names import table_of
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.given_files import client_files, not_sent, paths_read_by
@@ -45,14 +39,16 @@ from phantomdb.query.errors import (
     SyntaxFailure,
     UndefinedColumn,
 )
+from phantomdb.query.loading.files import files
+from phantomdb.query.loading.formats import Dialect, FileFormat, encoding_named
 from phantomdb.query.loading.load import load_batches
+from phantomdb.query.loading.names import Name
 from phantomdb.query.loading.replay import Rereading
 from phantomdb.query.result import Result
 from phantomdb.query.roles import Role
 from phantomdb.query.values.numbers import capped_int
 
 if TYPE_CHECKING:
-    from phantomdb.files.detection.source import Dialect
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.frontends.sql.parameters import Parameters
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -108,18 +104,15 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
         sql.session.backend.require_own_node()
     file_format, (table, columns) = _stated(sql, node), _target(sql, node)
     if table is not None and "is_from" in node:
-        with _readable(file, file_format, sql.session.engine.store.options.temporary_folder) as path:
+        with files().readable(file, file_format, sql.session.engine.store.options.temporary_folder) as path:
             return _load(sql, statement, table, columns, path, file_format)
     if table is not None and table.is_flexible and file_format.kind == "jsonl" and not columns:
-        from phantomdb.query.loading.documents import export_documents
-
-        with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
-            return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
+        return Result(tag="COPY", row_count=files().write_documents(sql.session, table.name, file))
     file_format = replace(file_format, styles=sql.session.scope.styles)
     try:
         count = sql.stream(
             _source(statement, table, columns, file_format),
-            lambda rows: export(rows, file, file_format) if isinstance(file, str) else write(rows, file, file_format),
+            lambda rows: files().write(rows, file, file_format),
             parameters,
         )
     except CharacterNotInRepertoire as error:
@@ -127,25 +120,6 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
             error.table, error.args = table.name, (f'table "{table.name}": {error}',)
         raise
     return Result(tag="COPY", row_count=count)
-
-
-@contextmanager
-def _readable(file: str | IO[bytes], file_format: FileFormat, folder: str | None) -> Iterator[str]:
-    """The path of the data, with a stated format of text in UTF-8."""
-    with rereadable(file, folder) as path:
-        if file_format.kind not in ("text", "csv", "jsonl"):
-            yield path
-        elif file_format.encoding != "utf-8" or file_format.kind == "jsonl":
-            with in_utf8(path, file_format.encoding, option_of_copy, folder) as converted:
-                yield converted
-        else:  # its reader checks the bytes, which spares a pass
-            require_text(path, option_of_copy)
-            try:
-                yield path
-            except CharacterNotInRepertoire as error:
-                if "invalid byte sequence" in str(error):
-                    error.args = (f"{error}: {advice(option_of_copy)}", *error.args[1:])
-                raise
 
 
 def stream_of(sql: BaseSqlSession, statement: Statement) -> tuple[bool, bool, int] | None:
@@ -263,8 +237,6 @@ def check_file(file: object) -> None:
 def _dialect_of(nodes: list[pg.Node]) -> Dialect | None:
     """Returns what the options say of a file whose format is detected (FORMAT auto and excel). Returns None if they
     define the format."""
-    from phantomdb.files.detection.source import Dialect
-
     kind = next(
         (
             text_of_constant(node["DefElem"]["arg"])
@@ -300,8 +272,6 @@ def _load(
     detected = _dialect_of(node.get("options", []))
     named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
     if table.is_flexible and file_format.kind == "jsonl":
-        from phantomdb.files.detection.source import Dialect
-
         detected = Dialect("jsonl")
     if detected is not None:
         if "whereClause" in node or isinstance(named, View):
@@ -309,14 +279,10 @@ def _load(
                 "COPY ... WHERE into a collection, and COPY with a format that is detected with "
                 "WHERE or into a partition or view"
             )
-        from phantomdb.files.importing import Import, Importer, Quiet
-        from phantomdb.query.loading.names import Name
-
         schema = sql.session.catalog.schema_by_id(table.schema)
-        job = Import(path, detected, Name(schema.name, table.name), "append", columns, caller="copy")
-        done = Importer(sql, job, Quiet).run()
-        sql.notices += done.notes
-        return Result(tag="COPY", row_count=done.rows)
+        count, notes = files().append(sql, path, detected, Name(schema.name, table.name), columns)
+        sql.notices += notes
+        return Result(tag="COPY", row_count=count)
     wanted = tuple(columns or _stored_names(table))
     if not wanted and file_format.kind == "csv":
         raise FeatureNotSupported("CSV for a table without columns is not supported; use the text or binary format")
@@ -326,12 +292,10 @@ def _load(
 
     def read() -> tuple[Sequence[str], Iterator[Batch]]:
         if file_format.kind == "binary":
-            from phantomdb.files.formats.binary import batches as binary_batches
-
             names: Sequence[str] = wanted
-            batches = binary_batches(path, names, _types(table, names), file_format.encoding)
+            batches = files().binary_batches(path, names, _types(table, names), file_format.encoding)
         else:
-            names, batches = batches_of(path, file_format, wanted, bool(columns))
+            names, batches = files().batches(path, file_format, wanted, bool(columns))
         batches = _filtered(sql, statement, table, names, batches)
         if isinstance(named, View) and named.partition is not None:
             from phantomdb.frontends.sql.partitions.rows import checked
@@ -341,7 +305,7 @@ def _load(
             )
         return names, batches
 
-    with nesting_checked(), copying_into(named.name):
+    with copying_into(named.name):
         names, first = read()
         count = load_batches(
             sql.session, table, names, Rereading(first, lambda: read()[1]), statement_triggers=named.id == table.id

@@ -17,7 +17,6 @@ from functools import cached_property, partial
 from typing import IO
 from urllib.parse import quote
 
-from msgspec import Struct
 from msgspec.structs import asdict
 
 from phantomdb.files import files
@@ -28,55 +27,18 @@ from phantomdb.files.detection.discovery import NULL_WORDS, Column
 from phantomdb.files.detection.json_layouts import Layout, find_layout
 from phantomdb.files.detection.readings import Decision, Hints, Reading, TypedColumn, read_batches
 from phantomdb.files.detection.recognition import Recognized, recognized
-from phantomdb.files.detection.spellings import DATES_OPTION
-from phantomdb.files.files import FileFormat, Report, location_of, opened, rereadable
+from phantomdb.files.files import Report, location_of, opened, rereadable
 from phantomdb.files.formats import columnar, csv, json
 from phantomdb.files.formats.batches import batches_of, header_of
-from phantomdb.query.errors import AmbiguousFile, BadFileFormat, InvalidParameterValue
+from phantomdb.query.errors import AmbiguousFile, BadFileFormat
 from phantomdb.query.loading.column_names import names_of_columns
+from phantomdb.query.loading.formats import Dialect, FileFormat
+from phantomdb.query.loading.frames import columns_of
 from phantomdb.query.loading.values import Batch, column_type
 from phantomdb.query.values import Type
 
-KINDS = ("csv", "jsonl", "parquet", "arrow", "excel", "text")
 TAIL_BYTES = 1 << 16  # searched for a footer
 SAMPLED_ROWS, SAMPLED_BYTES = 3, 16 << 20  # a sample has that many rows, or one if they are larger than that
-
-
-class Dialect(Struct, frozen=True):
-    """The user's options for a file; None: detect it."""
-
-    kind: str | None = None
-    delimiter: str | None = None
-    quote: str | None = None
-    null: str | None = None  # the only word for NULL
-    header: bool | None = None
-    encoding: str | None = None
-    skip: int | None = None  # lines above the table; 0: all lines are rows, the empty ones too
-    decimal: str | None = None  # . or ,
-    dates: str | None = None  # dmy or mdy; dmy-1930 also says that years of two digits are 1930 to 2029
-    sheet: str | None = None
-    skip_unsupported: bool | None = None  # of a dump or a SQLite database: rules that cannot be kept are left out
-
-    def __post_init__(self) -> None:
-        """Raises InvalidParameterValue for an option that is not valid."""
-        for name, value in asdict(self).items():
-            wanted = int if name in ("skip", "header", "skip_unsupported") else str
-            if value is not None and not isinstance(value, wanted):
-                what = "a text" if wanted is str else "a number of lines" if name == "skip" else "true or false"
-                raise InvalidParameterValue(f"{name} is {what}, not {value!r}")
-        if self.skip is not None and self.skip < 0:
-            raise InvalidParameterValue("skip is a number of lines")
-        for name, mark in (("delimiter", self.delimiter), ("quote", self.quote)):
-            if mark and not (len(mark) == 1 and mark.isascii() and mark not in "\r\n"):
-                raise InvalidParameterValue(f"the {name} is one ASCII character, not {mark!r}")
-        for name, value, choices in (
-            ("format", self.kind, KINDS),
-            ("decimal", self.decimal, (".", ",")),
-        ):
-            if value is not None and value not in choices:
-                raise InvalidParameterValue(f'"{value}" is not a valid value of {name}: use {" or ".join(choices)}')
-        if self.dates is not None and not DATES_OPTION.fullmatch(self.dates):
-            raise InvalidParameterValue(f'"{self.dates}" is not a valid value of dates: use dmy or mdy, or as dmy-1930')
 
 
 def option_of_request(name: str, value: str) -> str:
@@ -371,7 +333,7 @@ class _Columnar(SourceFile):
     def __init__(self, detected: Recognized, dialect: Dialect, option: Option) -> None:
         super().__init__(detected, dialect, option)
         schema = columnar.schema_of(self.path, self.kind)
-        self.names = columnar.columns_of(schema)
+        self.names = columns_of(schema)
         self.types = [column_type(schema.field(name).type) for name in self.names]
 
     def rows(self, report: Report | None) -> Iterator[Batch]:

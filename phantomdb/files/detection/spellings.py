@@ -116,7 +116,6 @@ _DATETIME_SPELLINGS = [
     )
 ]
 SHORT_YEAR = re.compile(r"(\s*\d{1,2}([-/. ])(?:\d{1,2}|[A-Za-z]{3,9})\2)(\d\d)(?![\d:])")
-DATES_OPTION = re.compile(r"(dmy|mdy)(-[1-9]\d{3})?", re.ASCII)
 
 
 def with_century(text: str, first_year: int) -> str:

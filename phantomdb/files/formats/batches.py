@@ -12,7 +12,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from phantomdb.files.files import FileFormat, Report, opened
+from phantomdb.files.files import Report, opened
+from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.loading.values import Batch
 
 

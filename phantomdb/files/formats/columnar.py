@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from typing import IO, TYPE_CHECKING
 
 from phantomdb.files.files import BATCH_ROWS, Report, location_of, opened
-from phantomdb.query.errors import BadFileFormat, DatatypeMismatch, UndefinedColumn
+from phantomdb.query.errors import BadFileFormat, UndefinedColumn
+from phantomdb.query.loading.frames import columns_of, refuse_periods
 from phantomdb.query.loading.values import Batch
 
 if TYPE_CHECKING:
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     Read = Callable[[Sequence[str]], Iterator[pa.RecordBatch]]
 
 COLUMN_BUFFER_BYTES = 64 << 10  # of Parquet; by default Arrow reads the whole file into memory first
-_PANDAS_INDEX = re.compile(r"__index_level_\d+__")
 
 
 def batches(
@@ -74,40 +73,6 @@ def schema_of(path: str, kind: str) -> pa.Schema:
     """The schema of a Parquet or Arrow file. May raise BadFileFormat."""
     with opened(path) as file:
         return _opened(file, kind)[0]
-
-
-def columns_of(schema: pa.Schema) -> list[str]:
-    """The column names, without the row numbers that pandas adds to a filtered frame."""
-    import pyarrow as pa
-
-    return [
-        name
-        for name in schema.names
-        if not _PANDAS_INDEX.fullmatch(name)
-        or not _has_unnamed_index(schema, name)
-        or not pa.types.is_integer(schema.field(name).type)
-    ]
-
-
-def refuse_periods(schema: pa.Schema, names: Collection[str]) -> None:
-    """Raises DatatypeMismatch if one of these columns has periods of pandas, which Arrow holds as counts since 1970.
-    Unless the program has made pandas register the type, only the field's metadata tells."""
-    for field in schema:
-        type_ = getattr(field.type, "value_type", field.type)  # of a categorical column
-        unregistered = (field.metadata or {}).get(b"ARROW:extension:name", b"").decode(errors="replace")
-        if field.name in names and getattr(type_, "extension_name", unregistered) == "pandas.period":
-            raise DatatypeMismatch(
-                f'column "{field.name}" has periods of pandas, which would arrive as plain numbers; '
-                "convert them with astype(str) or to_timestamp()",
-                column=field.name,
-            )
-
-
-def _has_unnamed_index(schema: pa.Schema, name: str) -> bool:
-    metadata = json.loads((schema.metadata or {}).get(b"pandas", b"{}"))
-    return name in metadata.get("index_columns", ()) and not any(
-        column.get("field_name") == name and column.get("name") for column in metadata.get("columns", ())
-    )
 
 
 def _with_range(schema: pa.Schema, read: Read) -> tuple[pa.Schema, Read]:

@@ -182,8 +182,8 @@ class FileCalls:
 
     def call_import(self, number: int, job: dict[str, Any]) -> Answer:
         """Like `phantomdb import`."""
-        from phantomdb.files.detection.source import Dialect
         from phantomdb.files.importing import Import, Importer, Quiet
+        from phantomdb.query.loading.formats import Dialect
         from phantomdb.query.loading.names import Name
 
         with self._uploaded(number) as file:
@@ -198,7 +198,7 @@ class FileCalls:
     def call_export(self, what: str, file_format: dict[str, Any]) -> Answer:
         """A table or a query, as `phantomdb export`."""
         from phantomdb.files.export import write_named
-        from phantomdb.files.files import FileFormat
+        from phantomdb.query.loading.formats import FileFormat
 
         sql = self._frontend("sql")
         with self._written() as (number, file):

@@ -71,8 +71,8 @@ async def post(call: Call[None]) -> Response:
 
 
 def _load(session: Session, call: Call[None], file: IO[bytes]) -> Imported:
-    from phantomdb.files.detection.source import Dialect
     from phantomdb.files.importing import Import, Importer, Quiet
+    from phantomdb.query.loading.formats import Dialect
     from phantomdb.query.loading.names import Name
 
     session.identity.require_writing("load files")

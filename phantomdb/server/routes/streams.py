@@ -19,7 +19,7 @@ from starlette.responses import Response, StreamingResponse
 
 from phantomdb.core.errors import PhantomError
 from phantomdb.files.export import write as transfer
-from phantomdb.files.files import FileFormat
+from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.memory.portions import portions
 from phantomdb.query.values.json_outputs import json_lines
 from phantomdb.server.failures import NotAcceptable, code_of

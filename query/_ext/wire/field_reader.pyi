@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 
-from phantomdb.files.files import FileFormat
+from phantomdb.query.loading.formats import FileFormat
 
 _Function: TypeAlias = Callable[[Any], object]
 _Buffers: TypeAlias = tuple[bytes, bytes, bytes]  # of an Arrow column of texts or bytes: validity, offsets, data

@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterable
 from datetime import tzinfo
 from typing import Any
 
-from phantomdb.files.files import FileFormat
 from phantomdb.query._ext.rows.arrow.writer import ArrowColumn
+from phantomdb.query.loading.formats import FileFormat
 
 # The functions of these codes give bytes.
 CALL: int

@@ -459,6 +459,8 @@ def test_a_frontend_is_found_by_its_name(database: phantomdb.Database) -> None:
 
 def test_an_installed_frontend_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     class Entry:
+        name, value = "other", "other:Frontend"
+
         @staticmethod
         def load() -> Any:
             return lambda: "installed"

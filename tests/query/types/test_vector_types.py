@@ -20,7 +20,7 @@ import phantomdb
 from phantomdb import dbapi
 from phantomdb.errors import QueryError
 from phantomdb.files.export import write_named
-from phantomdb.files.files import FileFormat
+from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.types.vectors.data_types import Halfvec, Vector
 from tests.support.postgresql.wire import served, user_of
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from phantomdb.files.files import FileFormat, right_width
+from phantomdb.files.files import right_width
 from phantomdb.query.errors import BadFileFormat, CharacterNotInRepertoire
+from phantomdb.query.loading.formats import FileFormat
 
 _BYTES = {b"b": b"\b", b"f": b"\f", b"n": b"\n", b"r": b"\r", b"t": b"\t", b"v": b"\v"}
 _ESCAPE = re.compile(rb"\\(?:x([0-9A-Fa-f]{1,2})|([0-7]{1,3})|(.))", re.DOTALL)

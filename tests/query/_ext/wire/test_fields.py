@@ -16,7 +16,6 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import CorruptionError
 from phantomdb.files.export import write
-from phantomdb.files.files import FileFormat
 from phantomdb.files.formats import binary
 from phantomdb.query._ext.kernels.dates import session_zone
 from phantomdb.query._ext.rows.arrow.writer import value_bytes
@@ -25,6 +24,7 @@ from phantomdb.query._ext.wire.field_reader import ValueReader, binary_rows, tex
 from phantomdb.query._ext.wire.field_writer import Columns, RowWriter
 from phantomdb.query.arrow.columns import as_stored, to_arrow, to_python
 from phantomdb.query.errors import BadFileFormat, DatetimeOutOfRange, QueryError
+from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.result import result_of
 from phantomdb.query.support.encodings import decoded
 from phantomdb.query.values import (
