@@ -21,13 +21,13 @@ from phantomdb.frontends.graphql.operations import Operation, Request, read_oper
 from phantomdb.frontends.graphql.python.types import require_distinct_names
 from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.builder import Schema
-from phantomdb.frontends.graphql.schema.field_types import FieldTypes
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 from phantomdb.query.access.rights import Rights, rights_of
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.engine import Inherited, QueryEngine
 from phantomdb.query.errors import InvalidParameterValue
-from phantomdb.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
+from phantomdb.query.planning.field_types import FieldTypes
+from phantomdb.query.planning.known_fields import KnownFields
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
@@ -145,7 +145,7 @@ class GraphqlCache(Inherited):
         """The fields that were found in documents would tell of hidden ones."""
         if rights.sees_all(table):
             return self._fields.of(table, rows and rows.unguarded)
-        return known_fields(fields_of_collection(table.enforced_validator, ()))
+        return KnownFields.declared(table)
 
     def add_resolvers(self, resolvers: Iterable[Resolver]) -> None:
         """Replaces those of the same names. Raises InvalidDefinition if two classes would have one name."""

@@ -19,7 +19,6 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.graphql.violations import subject_of
 from phantomdb.query._ext.wire.json_writer import NotFinite, NullValue
 from phantomdb.query.activity.mistakes import is_mistake, report_mistake
-from phantomdb.query.activity.places import raising_module
 from phantomdb.query.errors import QueryError
 from phantomdb.query.support.budgets import explained
 
@@ -35,6 +34,7 @@ INTROSPECTION_DISABLED = "introspection_disabled"
 NOT_PERSISTED = "PERSISTED_QUERY_NOT_FOUND"
 MUTATION_REFUSED, NOT_SUBSCRIBED = "mutation_refused", "not_subscribed"
 INTERNAL = "internal"
+OTHER_TYPE = "other_type"  # a document's value does not have the known type of its field
 
 _log = logging.getLogger("phantomdb.graphql")
 
@@ -48,6 +48,14 @@ class RequestError(QueryError):
         super().__init__(errors[0].message)
         self.reason = reason
         self.errors = [formatted(error, reason) for error in errors]
+
+
+class UnfitValue(GraphQLError):
+    """A value does not fit the annotation of a field in Python: a defect of that code, unlike a document's value of
+    another type, which has the same `code`."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(message, extensions={"code": OTHER_TYPE})
 
 
 def formatted(error: GraphQLError, code: str) -> GraphQLFormattedError:
@@ -93,6 +101,6 @@ def field_error(
 def _is_defect(error: BaseException, code: object) -> bool:
     if isinstance(error, PhantomError):
         return is_mistake(error)
-    if isinstance(error, GraphQLError):  # a document's value of another type is not the fault of any code
-        return code == "other_type" and raising_module(error).startswith("phantomdb.frontends.graphql.python.")
+    if isinstance(error, GraphQLError):
+        return isinstance(error, UnfitValue)
     return code == INTERNAL

@@ -18,19 +18,11 @@ from graphql import GraphQLError, GraphQLFormattedError
 
 from phantomdb.core._ext.support.work_limit import limited
 from phantomdb.core.errors import (
-    DatabaseClosed,
-    GroupUnavailable,
     InvalidArgument,
-    NotLeader,
     PhantomError,
     RetryableConflict,
 )
-from phantomdb.frontends.graphql.brief import (
-    RESPONSE_BYTES_MAX,
-    TEXT_CHARACTERS_MAX,
-    VARIABLES_BYTES_MAX,
-    read_directly,
-)
+from phantomdb.frontends.graphql.brief import RESPONSE_BYTES_MAX, TEXT_CHARACTERS_MAX, VARIABLES_BYTES_MAX
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.coercion import own_inputs
 from phantomdb.frontends.graphql.errors import (
@@ -54,19 +46,16 @@ from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query._ext.values.field_path import FieldMismatch
 from phantomdb.query._ext.wire import json_writer
 from phantomdb.query._ext.wire.json_writer import ObjectShape, ValueShape
-from phantomdb.query.activity.history import TEXT_MAX
-from phantomdb.query.activity.texts import normalized
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import (
     GraphqlFailed,
-    LockNotAvailable,
     MemoryBudgetExceeded,
-    StatementCancelled,
-    StatementTimeout,
 )
-from phantomdb.query.live.queries import BoundQuery, LiveQuery, LiveResult
+from phantomdb.query.live.calls import LiveCall
+from phantomdb.query.live.queries import BoundQuery, LiveResult
 from phantomdb.query.planning.brevity import AT_ONCE_ERRORS
 from phantomdb.query.plugins.responses import error_of
+from phantomdb.query.prepared.inline_queries import read_inline, sampled_counter
 from phantomdb.query.python_functions.context import run_until_committed
 from phantomdb.query.python_functions.explaining import ExplainingContext, Plans
 from phantomdb.query.sessions.session import StalePlan
@@ -75,17 +64,12 @@ from phantomdb.query.tables.subscription import Subscription
 if TYPE_CHECKING:
     from phantomdb.query.activity.history import Statement as ObservedStatement
     from phantomdb.query.sessions.session import Session
-    from phantomdb.query.support.shortcuts import Reason
     from phantomdb.query.tables.rows import RowTransaction
 
 T = TypeVar("T")
 SHOWN_BYTES = 500  # of a response in its repr
 ROUTED_VALUES_MAX = 200  # in a mutation's variables; with more, one trip more hardly counts
 _DEFAULT_LIMITS = Limits()
-_INTERRUPTIONS = [  # a run that has met one has not read all that its result depends on
-    error.code
-    for error in (StatementTimeout, StatementCancelled, LockNotAvailable, NotLeader, GroupUnavailable, DatabaseClosed)
-]
 
 
 class GraphqlResult(msgspec.Struct, eq=False):
@@ -309,9 +293,11 @@ class GraphqlSession:
             if collections is None or counter is None or not all(starmap(fields.are_current, collections)):
                 return None
             began_s = counter.start_clock()
-            if isinstance(values := limited(self._read_directly, cached, request), str):
+            compiled, catalog = request.compiled, cached.schema.catalog
+            values = limited(read_inline, self.session, compiled.fields, request.parameters, catalog)
+            if isinstance(values, str):
                 return None
-            data, errors = json_writer.write(request.compiled.shape, tuple(values), RESPONSE_BYTES_MAX)
+            data, errors = json_writer.write(compiled.shape, tuple(values), RESPONSE_BYTES_MAX)
         except (GraphQLError, *AT_ONCE_ERRORS):
             return None
         if errors:
@@ -329,7 +315,6 @@ class GraphqlSession:
         """Returns the hash slot that a mutation names (routes.py), without parsing, compiling or waiting. None: it
         names none, is no mutation, is large, or has not run here with the present catalog."""
         from phantomdb.frontends.graphql.routes import hash_slot_of
-        from phantomdb.query.planning.routes import FunctionBodies
 
         engine, cached = self.session.engine, self._cache.latest(self.session, self.limits)
         if cached is None or cached.schema.catalog.version < engine.tables.catalogs.local().version:
@@ -338,7 +323,7 @@ class GraphqlSession:
             document = self._cache.text_of(text, extensions, self.limits, self.stored, may_parse=False)
             if (request := _known_mutation(cached, document, variables or {}, operation_name)) is None:
                 return None
-            return hash_slot_of(self.session, request, cached.schema.catalog, engine.shared(FunctionBodies))
+            return hash_slot_of(self.session, request, cached.schema.catalog)
         except (GraphQLError, PhantomError, RecursionError):  # its run reports it
             return None
 
@@ -424,10 +409,10 @@ class GraphqlSession:
 
             run = partial(own._rerun, text, operation_name, variables)
             call = LiveCall(own.session, run, first.compiled, dict(variables))
-            subscription = GraphqlSubscription(LiveQuery(call), None, refuse)
+            subscription = GraphqlSubscription(call.subscribe(), None, refuse)
         elif field.query is not None:  # subscribers of one query share its responses
             result = LiveResult(own.session, bind, has_steps=field.has_steps)
-            subscription = GraphqlSubscription(LiveQuery(result), None, refuse)
+            subscription = GraphqlSubscription(result.subscribe(), None, refuse)
         else:
             subscription = GraphqlSubscription(
                 field.stream(own.session, first.parameters), partial(_pushed_response, first.compiled), refuse
@@ -444,7 +429,8 @@ class GraphqlSession:
         result = graphql._begin(text, variables, operation_name, None, False, is_rerun=True)
         assert isinstance(result, GraphqlResult)
         if result.errors and (
-            _data_of(result) is None or any(error["extensions"]["code"] in _INTERRUPTIONS for error in result.errors)
+            _data_of(result) is None
+            or any(LiveCall.is_interruption(error["extensions"]["code"]) for error in result.errors)
         ):
             raise error_of(result)
         return result.json, result
@@ -491,7 +477,7 @@ class GraphqlSession:
         try:
             result = self._values(cached, operation, request, partial(_response_of, request.compiled))
             queries = {field.name: field.query for field in request.compiled.fields if field.query is not None}
-            plans = explain_queries(self.session, queries, request.parameters, executor.profiles)
+            plans = explain_queries(self.session, queries, request.parameters)
             plans |= {"statements": list(inner.values())} if inner else {}
             return _response(_data_of(result), result.errors or [], plans)
         finally:
@@ -506,7 +492,13 @@ class GraphqlSession:
         if not writes:
             counter = self._counter_of(operation)
             began_s = 0.0 if counter is None else counter.start_clock()
-            if not isinstance(fetched := self._read_directly(cached, request), str):
+            compiled, catalog = request.compiled, cached.schema.catalog
+            fetched = (
+                read_inline(session, compiled.fields, request.parameters, catalog)
+                if compiled.is_simple
+                else "sql_context"
+            )
+            if not isinstance(fetched, str):
                 if counter is not None:
                     counter.note(session, began_s, 0)
                 return use(fetched)
@@ -535,21 +527,8 @@ class GraphqlSession:
     def _counter_of(self, operation: Operation) -> RunCounter | None:
         """The texts that share an operation differ in their constants, which no other session may see."""
         if operation.counter is None and self._text is not None and self._statement is None:
-            operation.counter = RunCounter("graphql", normalized("graphql", self._text[:TEXT_MAX]), is_sampled=True)
+            operation.counter = sampled_counter("graphql", self._text)
         return operation.counter
-
-    def _read_directly(self, cached: CachedSchema, request: Request) -> list[object] | Reason:
-        """The values of a brief query outside a transaction, or why the session has to run it."""
-        session, compiled = self.session, request.compiled
-        if (
-            not (compiled.is_simple and session.engine.shortcuts.are_on)
-            or session.transaction_state.rows is not None
-            or session.settings.only_executor is not None
-            or session.executor.profiles is not None
-            or session.engine.store.is_sharded
-        ):
-            return "sql_context"
-        return read_directly(session, compiled.fields, request.parameters, cached.schema.catalog)
 
 
 class _Execution(msgspec.Struct, Generic[T]):

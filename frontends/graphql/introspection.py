@@ -26,7 +26,7 @@ from graphql import (
 from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, RequestError
 from phantomdb.frontends.graphql.planning.compiler import Compiler
-from phantomdb.query import context
+from phantomdb.query.context import current
 from phantomdb.query.support.budgets import charged_to
 
 ROOTS = {"__schema": SchemaMetaFieldDef, "__type": TypeMetaFieldDef}
@@ -50,7 +50,7 @@ def introspect(
     is_counted = not _reads_once(compiler, nodes, root_type, is_referenced=False)
     if is_counted:
         _count_fields(compiler, nodes, root_type)
-    check = context.current().check
+    check = current().check
 
     def resolve_counted(resolve: Callable[..., object], *arguments: object, **named: object) -> object:
         try:

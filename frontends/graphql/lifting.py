@@ -52,9 +52,8 @@ from phantomdb.frontends.graphql.operations import NODE_BYTES, Operation, operat
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 from phantomdb.frontends.graphql.validation import findings_in
-from phantomdb.query.catalog.objects import Table
-from phantomdb.query.plans import plan
-from phantomdb.query.plans.rewrite import walk
+from phantomdb.query.catalog.objects import Place, Table
+from phantomdb.query.catalog.places import predicate_places
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.values import BIGINT, NUMERIC
 from phantomdb.query.values.json import read_fraction
@@ -325,11 +324,5 @@ def _of_partial_indexes(schema: Schema) -> Iterator[str]:
     for entity in schema.entities.values():
         if not isinstance(entity.relation, Table):
             continue
-        paths = set[tuple[int, tuple[Any, ...]]]()
-        for index in entity.relation.indexes:
-            for part in walk(index.predicate.bound) if index.predicate is not None else ():
-                if isinstance(part, plan.Column):
-                    paths.add((part.id, ()))
-                elif isinstance(part, plan.Field) and isinstance(part.document, plan.Column):
-                    paths.update((part.document.id, part.path[: length + 1]) for length in range(len(part.path)))
-        yield from (name for name, item in entity.attributes.items() if (item.column, item.path) in paths)
+        places = set(predicate_places(entity.relation))
+        yield from (name for name, item in entity.attributes.items() if Place(item.column, item.path) in places)

@@ -48,13 +48,12 @@ from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.validation import Uses, fragments_of, validated
 from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
-from phantomdb.query.roles import Role
+from phantomdb.query.enforcement.routes import Router
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.objects import Table
     from phantomdb.query.planning.known_fields import KnownFields
-    from phantomdb.query.planning.routes import Route
 
 CACHED_STRUCTURES = 100  # of one operation
 NODE_BYTES, FIELD_BYTES = 600, 4000  # about what a node of a syntax tree takes, and a compiled field
@@ -65,7 +64,7 @@ class CompiledOperation:
     field. `is_simple`: it only reads tables, has few fields, and calls no function of Python. `routine`: as in
     Compiler."""
 
-    __slots__ = ("collections", "fields", "is_admins", "is_simple", "members", "routes", "routine", "shape", "tables")
+    __slots__ = ("collections", "fields", "is_admins", "is_simple", "members", "router", "routine", "shape", "tables")
 
     def __init__(
         self, fields: list[Any], members: list[tuple[str, int, int, JsonShape, bool]], is_simple: bool = False
@@ -76,7 +75,7 @@ class CompiledOperation:
         self.routine: Callable[..., object] | None = None
         self.is_admins = False  # then its errors are not masked
         self.collections: list[tuple[Table, KnownFields]] | None = None  # that it reads, as its last run saw them
-        self.routes: dict[str, tuple[Route | None, float]] = {}  # of its calls, by field, and until when (routes.py)
+        self.router = Router()  # routes.py
 
 
 class Request(Struct):
@@ -186,7 +185,7 @@ class Operation:
             and not (compiler.calls_python or self.introspects)
         )
         compiled = CompiledOperation(fields, members, is_simple)
-        compiled.routine, compiled.is_admins = compiler.routine, self.schema.rights.role is Role.ADMIN
+        compiled.routine, compiled.is_admins = compiler.routine, self.schema.rights.is_admin
         return compiled
 
 

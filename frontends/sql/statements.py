@@ -54,7 +54,7 @@ from phantomdb.query.prepared.statements import Prepared
 from phantomdb.query.result import Result
 from phantomdb.query.state.notices import warning
 from phantomdb.query.types import UserRange
-from phantomdb.query.values import VOID, Composite, Enumeration, Type, array, composed, enumerated
+from phantomdb.query.values import VOID, Composite, Enumeration, Type, array, enumerated
 from phantomdb.query.values.time_zones import zone_named
 
 if TYPE_CHECKING:
@@ -208,7 +208,7 @@ class Statements:
             case Enumeration() as enumeration:
                 return enumerated(enumeration)
             case Composite() as composite:
-                return composed(composite)
+                return composite.type
             case Domain() as domain:
                 return domain.type
             case UserRange() as item:

@@ -23,6 +23,7 @@ from graphql import GraphQLError
 from msgspec.structs import replace
 
 from phantomdb.app.delivery import Handler
+from phantomdb.app.fields.signatures import resolver, role_names
 from phantomdb.app.jobs import lifecycle
 from phantomdb.app.jobs.definition import Job
 from phantomdb.app.jobs.schedule import Schedule
@@ -31,9 +32,8 @@ from phantomdb.app.migrations import migrate, pending
 from phantomdb.core.errors import InvalidArgument, MigrationFailed
 from phantomdb.embedded.database import Database
 from phantomdb.frontends.graphql.cache import GraphqlCache
-from phantomdb.frontends.graphql.fields.resolvers import Resolver, role_names
+from phantomdb.frontends.graphql.fields.resolvers import Resolver
 from phantomdb.frontends.graphql.limits import Limits
-from phantomdb.frontends.graphql.python.signatures import resolver
 from phantomdb.frontends.graphql.python.types import Enumerated, Record, parts_of, require_distinct_names
 from phantomdb.frontends.graphql.stored import StoredOperations
 from phantomdb.query.errors import InvalidDefinition

@@ -157,6 +157,15 @@ class Rights:
             return not self.may("connect", item)
         return takes_grant(item) and not item.is_trigger and not self.may("execute", item)
 
+    @property
+    def is_admin(self) -> bool:
+        return self.role is Role.ADMIN
+
+    def is_among(self, roles: Iterable[str]) -> bool:
+        """Whether the role is the admin, is one of these, or inherits from one. A writer is a reader too."""
+        levels = [name for name, level in BUILT_IN.items() if level <= (self.level or 0)]
+        return self.level is Role.ADMIN or not self.names.union(levels).isdisjoint(roles)
+
     # ---------------------------------------------------------------- ownership
 
     def owns(self, item: Owned | Usage) -> bool:
@@ -230,6 +239,9 @@ class Rights:
         return self.may(privilege, relation) or any(
             self.may(privilege, relation, column) for column in column_ids(relation)
         )
+
+    def may_read_all_columns(self, relation: Table | View) -> bool:
+        return all(self.may("select", relation, column) for column in column_ids(relation))
 
     def may_use(self, item: Table | View | Sequence | Function) -> bool:
         """Whether the role may name the object, which takes USAGE on its schema and CONNECT on its database."""

@@ -15,7 +15,7 @@ or another frontend has stored it. `text` is printed from that, in the user's wo
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Iterable
 from enum import StrEnum
 
 from msgspec import field
@@ -23,10 +23,10 @@ from msgspec.structs import replace
 
 from phantomdb.query.catalog.keys import LARGE_VALUES
 from phantomdb.query.catalog.resolved import Resolved
-from phantomdb.query.plans.plan import Expression, Query
+from phantomdb.query.plans.plan import Expression, Literal, Query
 from phantomdb.query.support.structs import IgnoresLastField, PublicStruct
 from phantomdb.query.types import Collation, UserRange
-from phantomdb.query.values import JSON_AS_JSONB, Composite, Enumeration, Type
+from phantomdb.query.values import BIGINT, BOOL, JSON_AS_JSONB, Composite, Enumeration, Type
 
 # Names that exist in every database.
 DEFAULT_DATABASE = "main"
@@ -248,6 +248,12 @@ class Index(PublicStruct, frozen=True):
     @property
     def serves_reads(self) -> bool:
         return self.state is IndexState.PUBLIC and not self.is_hidden
+
+    @property
+    def is_key(self) -> bool:
+        """Whether whole columns of it identify each row of the table."""
+        is_whole = all(part.column is not None and not part.path for part in self.columns) and not self.is_multi_key
+        return self.is_unique and self.state is IndexState.PUBLIC and self.predicate is None and is_whole
 
     @property
     def is_ordered(self) -> bool:
@@ -499,6 +505,19 @@ class Table(PublicStruct, frozen=True):
     def key_places(self) -> tuple[Place, ...]:
         """What the key of a row consists of: the shard prefix if there is one, then the primary key or ROW_ID."""
         return (*(self.shard_prefix.places if self.shard_prefix else ()), *map(Place, self.primary_key))
+
+    def is_unique_in(self, places: Iterable[Place]) -> bool:
+        """Whether at most one row has any given values there."""
+        wanted = set(places)
+        if {Place(number) for number in self.primary_key} <= wanted:
+            return True
+        return any(
+            index.is_unique
+            and index.state is IndexState.PUBLIC
+            and index.predicate is None
+            and all(part.column is not None and Place(part.column, part.path) in wanted for part in index.columns)
+            for index in self.indexes
+        )
 
     @property
     def key_columns(self) -> tuple[int, ...]:
@@ -778,6 +797,10 @@ class Function(PublicStruct, frozen=True):
     @property
     def is_variadic(self) -> bool:
         return "v" in self.modes
+
+    def leading_arguments(self, result: Type) -> tuple[Expression, ...]:
+        """The arguments of a call in a plan that come before the function's own."""
+        return Literal(BIGINT, self.id), Literal(BOOL, self.volatility == "volatile"), Literal(result, None)
 
 
 class Operator(PublicStruct, frozen=True):

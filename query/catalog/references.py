@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, IndexState, Place, Table
+from phantomdb.query.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Place, Table
 from phantomdb.query.errors import UndefinedColumn
 from phantomdb.query.values import Kind
 
@@ -98,23 +98,9 @@ def relations_from(catalog: Catalog, table: Table) -> Iterator[Relation]:
                 target,
                 reference.target_places,
                 False,
-                is_unique(target, reference.target_places),
+                target.is_unique_in(reference.target_places),
             )
 
 
 def _are_there(table: Table, places: Sequence[Place]) -> bool:
     return {place.column for place in places} <= {column.id for column in table.columns}
-
-
-def is_unique(table: Table, places: Sequence[Place]) -> bool:
-    """Whether at most one row has any given values there."""
-    wanted = set(places)
-    if {Place(number) for number in table.primary_key} <= wanted:
-        return True
-    return any(
-        index.is_unique
-        and index.state is IndexState.PUBLIC
-        and index.predicate is None
-        and all(part.column is not None and Place(part.column, part.path) in wanted for part in index.columns)
-        for index in table.indexes
-    )

@@ -11,10 +11,9 @@ from msgspec.structs import replace
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Function
 from phantomdb.query.errors import DatatypeMismatch, UndefinedObject
-from phantomdb.query.plans import plan
 from phantomdb.query.plans.collations import with_collation
 from phantomdb.query.types import Collation
-from phantomdb.query.values import BIGINT, BOOL, RECORD, VOID, Kind, Type, array, composed, record
+from phantomdb.query.values import RECORD, VOID, Kind, Type, array, record
 from phantomdb.query.values.coercion import FROM_ZERO, with_bounds_of, without_parameters
 
 
@@ -74,7 +73,7 @@ def current_type(type_: Type, catalog: Catalog) -> Type:
     composite = catalog.composite(stored.id) or catalog.find_composite([stored.schema], stored.name)
     if composite is None:
         raise UndefinedObject(f'type "{type_}" does not exist')
-    return composed(composite)
+    return composite.type
 
 
 def signature_of(function: Function, catalog: Catalog) -> Signature:
@@ -166,13 +165,4 @@ def _instance(function: Function, types: tuple[Type, ...], _names: tuple[str, ..
     columns = tuple([(name, actual(type_)) for name, type_ in function.columns])
     return replace(
         function, parameters=tuple(parameters), result=result, columns=columns, aggregate=aggregate, is_generic=True
-    )
-
-
-def leading_arguments(function: Function, result: Type) -> tuple[plan.Expression, ...]:
-    """The arguments of a call that come before the function's own."""
-    return (
-        plan.Literal(BIGINT, function.id),
-        plan.Literal(BOOL, function.volatility == "volatile"),
-        plan.Literal(result, None),
     )

@@ -102,7 +102,7 @@ def function_name(call: plan.Call | plan.TableFunction | plan.AggregateCall) -> 
 
 
 def table_call(call: plan.TableFunction) -> str:
-    hidden = 3 if call.overload.is_internal else 0  # the id, and what signatures.leading_arguments() adds
+    hidden = 3 if call.overload.is_internal else 0  # the id, and what Function.leading_arguments() adds
     return f"{function_name(call)}({', '.join(map(printed, call.arguments[hidden:]))})"
 
 

@@ -32,6 +32,7 @@ from phantomdb.query.indexes.keys import Row, picker
 from phantomdb.query.plans.evaluate import Evaluator, compile_expression
 from phantomdb.query.tables.changes import RowBatch, RowChange, RowDecoder, TransientChange, converted, watch_rows
 from phantomdb.query.tables.subscription import Subscription
+from phantomdb.query.values.outputs import stored_rows
 
 if TYPE_CHECKING:
     from phantomdb.query.planning.dependencies import Dependency
@@ -467,6 +468,10 @@ class ChangeStream(Subscription[RowBatch]):
         """Delivers an empty batch at once: a reader that starts after it misses no change."""
         self._begins = True
         self._wake()
+
+    def _as_stored(self) -> None:
+        """Delivers stored values in place of Python's. Call it before the first batch is taken."""
+        self._form = stored_rows
 
     def _want(self, tables: Collection[int]) -> None:
         """Adds tables to the stream. The batches from the token on have their changes, too."""

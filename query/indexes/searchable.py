@@ -7,13 +7,17 @@ USING hnsw (embedding vector_cosine_ops)        values near one of embedding, by
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import NamedTuple
 
 from phantomdb.query.catalog.objects import Index, IndexColumn, Table
 from phantomdb.query.indexes.method import Part
 from phantomdb.query.indexes.registry import method_named, method_of
+from phantomdb.query.indexes.stems import require_todays_stems
 from phantomdb.query.plans import plan
-from phantomdb.query.plans.rewrite import columns_of, walk
+from phantomdb.query.plans.builder import Builder
+from phantomdb.query.plans.rewrite import columns_of, transform, walk
+from phantomdb.query.values import DOUBLE
 
 BM25, TS_RANK = "<@>", "ts_rank"
 _STRUCTURES = ("bm25", "text", "vectors")  # in the order of preference
@@ -32,6 +36,25 @@ class Searchable(NamedTuple):
     @property
     def is_text(self) -> bool:
         return self.ranking in (BM25, TS_RANK)
+
+    def over(self, value: Callable[[int], plan.Expression]) -> plan.Expression:
+        """The indexed expression, with a value in place of each stored column."""
+        return transform(self.expression, lambda part: value(part.id) if isinstance(part, plan.Column) else part)
+
+    def by_words(
+        self, builder: Builder, table: Table, indexed: plan.Expression, words: plan.Expression
+    ) -> tuple[plan.Expression, plan.Expression]:
+        """Whether a row has the words, and its distance from them, in the forms that the index serves. `indexed`: from
+        over(). Raises NotInThatState if the index may miss words."""
+        require_todays_stems(table, self.columns)
+        call, language = builder.call, [] if self.configuration is None else [builder.literal(self.configuration)]
+        query = call("websearch_to_tsquery", [*language, words])
+        if self.ranking == BM25:
+            return call("@@", [call("to_tsvector", [*language, indexed]), query]), call(BM25, [indexed, words])
+        # querytree() drops negations: for `tea & !pot` ts_rank() would measure how close both are, and rank all alike.
+        wanted = builder.cast(call("querytree", [query]), query.type)
+        score = builder.cast(call(self.ranking, [indexed, wanted]), DOUBLE)
+        return call("@@", [indexed, query]), call("negate", [score])
 
 
 def searchables(table: Table) -> list[Searchable]:

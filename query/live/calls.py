@@ -13,6 +13,8 @@ from collections.abc import Callable, Hashable, Sequence
 from contextlib import closing
 from typing import TYPE_CHECKING
 
+from phantomdb.core.errors import DatabaseClosed, GroupUnavailable, NotLeader
+from phantomdb.query.errors import LockNotAvailable, StatementCancelled, StatementTimeout
 from phantomdb.query.feeds.keys import KEY, RANGE
 from phantomdb.query.live.queries import Rows, SharedResult
 from phantomdb.query.live.reads import Reads, widened
@@ -22,6 +24,8 @@ if TYPE_CHECKING:
     from phantomdb.query.planning.dependencies import Dependency
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.values.outputs import Form
+
+_INTERRUPTIONS = StatementTimeout, StatementCancelled, LockNotAvailable, NotLeader, GroupUnavailable, DatabaseClosed
 
 
 class LiveCall(SharedResult):
@@ -35,6 +39,11 @@ class LiveCall(SharedResult):
         self._run = run
         self._watched: set[Dependency] | None = None  # None: the hub does not know this result yet
         self.equality = code, self._comparable(arguments), session.visibility
+
+    @staticmethod
+    def is_interruption(code: str) -> bool:
+        """Whether a run that has met an error of this code has not read all that its result depends on."""
+        return any(code == error.code for error in _INTERRUPTIONS)
 
     def _hubs(self) -> Sequence[ChangeHub]:
         engine = self.session.engine

@@ -173,6 +173,10 @@ class SharedResult:
         for hub in self._hubs():
             hub.forget(self)
 
+    def subscribe(self) -> LiveQuery:
+        """A subscriber of this result, or of an equal one that has subscribers."""
+        return LiveQuery(self)
+
     def _forget(self) -> None:
         """Unregisters this result, so that later subscribers get a new one."""
         results = self.session.engine.shared(LiveResults)

@@ -85,6 +85,11 @@ class KnownFields(Struct, frozen=True):
     fields: tuple[Field, ...]
     version: int
 
+    @staticmethod
+    def declared(table: Table) -> KnownFields:
+        """The fields of a collection that its validator names. No document is read."""
+        return known_fields(fields_of_collection(table.enforced_validator, ()))
+
     def __iter__(self) -> Iterator[Field]:
         return iter(self.fields)
 

@@ -41,6 +41,7 @@ from phantomdb.query.plans.collations import (
     with_default,
 )
 from phantomdb.query.plans.facts import is_of_collection
+from phantomdb.query.plans.nodes import NodeBuilder
 from phantomdb.query.types import Collation
 from phantomdb.query.types.index import NARROW, STORED_NAMES
 from phantomdb.query.values import (
@@ -155,7 +156,7 @@ class RowParts(NamedTuple):
     is_null: plan.Expression
 
 
-class Builder:
+class Builder(NodeBuilder):
     """Builds the plan of one statement, and numbers its columns."""
 
     def __init__(self, parameter_types: Sequence[Type] = ()) -> None:
@@ -171,21 +172,10 @@ class Builder:
         self.on_typed: Callable[[plan.Literal, plan.Literal], None] | None = None  # told what a quoted literal becomes
         self.find_configuration: Callable[[str], str | None] | None = None  # the regconfig of a user's name
         self._passed: set[int] = set()  # the indexes given to parameter(); the variables of routines are not among them
-        self._last_column = 0
         self._collations = Derivation()
         self._rows: dict[plan.Expression, RowParts] = {}  # what row() has made them of
 
     # ---------------------------------------------------------------- leaves
-
-    def column(self, type_: Type, name: str = "") -> plan.Column:
-        """A new column."""
-        self._last_column += 1
-        return plan.Column(type_, self._last_column, name)
-
-    def columns(self, types: Sequence[Type], names: Sequence[str]) -> list[plan.Column]:
-        """A new column for each type and name."""
-        first, self._last_column = self._last_column + 1, self._last_column + len(types)
-        return list(map(plan.Column, types, range(first, first + len(types)), names))
 
     def literal(self, value: Value, type_: Type | None = None) -> plan.Literal:
         """A constant. Without `type_` its Python class decides the type, and a str is untyped."""
@@ -528,6 +518,10 @@ class Builder:
             )
         return tuple(ordered)
 
+    def sort(self, node: plan.Node, keys: Sequence[plan.SortKey]) -> plan.Node:
+        """ORDER BY; the node itself if there are no keys."""
+        return plan.Sort(node, self.ordered(keys)) if keys else node
+
     def row(
         self, type_: Type, fields: Sequence[plan.Expression], is_null: plan.Expression = plan.FALSE
     ) -> plan.Expression:
@@ -746,17 +740,9 @@ class Builder:
             element = coercion.without_parameters(element)
         return plan.Call(array(coercion.without_length(element)), "array", tuple(unified))
 
-    @staticmethod
-    def both(*conditions: plan.Expression | None) -> plan.Expression | None:
-        """The AND of the conditions that are not None."""
-        present = [condition for condition in conditions if condition is not None]
-        if len(present) < 2:
-            return present[0] if present else None
-        return plan.Call(BOOL, "and", tuple(present))
-
-    @staticmethod
-    def negate(condition: plan.Expression) -> plan.Call:
-        return plan.Call(BOOL, "not", (condition,))
+    def as_documents(self, expression: plan.Expression) -> plan.Expression:
+        """An expression with documents in place of the texts of json, also in arrays, so that it can be compared."""
+        return self.cast(expression, with_documents(expression.type), is_explicit=False)
 
 
 def _as_quoted(written: Sequence[plan.Expression], typed: list[plan.Expression]) -> list[plan.Expression]:

@@ -13,10 +13,11 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.query.access.rights import rights_of
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.names import MAX_NAME_BYTES
+from phantomdb.query.catalog.objects import Function, FunctionParameter, StoredExpression
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.functions.registry import FunctionKind, Volatility
 from phantomdb.query.plans import plan
-from phantomdb.query.plans.builder import type_of_value
+from phantomdb.query.plans.builder import Builder, type_of_value
 from phantomdb.query.python_functions import annotations as hints
 from phantomdb.query.python_functions.annotations import Parameter, Parameters
 from phantomdb.query.python_functions.declarations import TYPES, Declaration
@@ -63,6 +64,19 @@ def default_of(parameter: Parameter) -> plan.Literal | None:
         return None
 
 
+def _sql_parameters(function: PythonFunction) -> tuple[FunctionParameter, ...]:
+    """They end before the first one whose default is no value of SQL; Python fills in the rest."""
+    parameters: list[FunctionParameter] = []
+    for parameter in function.parameters.named:
+        default = None
+        if not parameter.is_required:
+            if (value := default_of(parameter)) is None:
+                break
+            default = StoredExpression(repr(parameter.default), Builder().cast(value, parameter.hint.type))
+        parameters.append(FunctionParameter(parameter.name, parameter.hint.type, default))
+    return tuple(parameters)
+
+
 class PythonFunctions:
     """Never changes: a registration makes a new set with a greater `generation`, so a statement sees the same functions
     to its end. A name has several functions only where they take different numbers of arguments."""
@@ -89,6 +103,34 @@ class PythonFunctions:
         if functions == self.named(name):
             return self
         return PythonFunctions({**self._named, name: functions}, self.generation + 1)
+
+    def as_fields(self, catalog: Catalog, schema: int, role: AnyRole) -> Iterator[Function]:
+        """Yields those that are meant as fields and that the role may call, except for aggregates, in the form of SQL's
+        functions in `schema`. Their ids are negative, since the catalog lacks them, and their `text` is the name by
+        which a plan calls them."""
+        for number, function in enumerate(self, 1):
+            declaration = function.declaration
+            if (
+                not function.is_field
+                or declaration.kind is FunctionKind.AGGREGATE
+                or not function.allows(role, catalog)
+            ):
+                continue
+            has_columns = [name for name, _ in declaration.columns] != [declaration.name]
+            parameters = _sql_parameters(function)
+            yield Function(
+                -number,
+                schema,
+                declaration.name,
+                parameters,
+                declaration.result,
+                declaration.call_name,
+                columns=declaration.columns if has_columns else (),
+                is_set=declaration.kind is FunctionKind.TABLE,
+                volatility=declaration.volatility.value,
+                language="python",
+                modes="i" * len(parameters) + "t" * len(declaration.columns) * has_columns,
+            )
 
 
 def sql_name(name: str) -> str:

@@ -114,6 +114,10 @@ class Composite(IgnoresCommentAndOwner, PublicStruct, frozen=True):
 
     _COMPARED = slice(-3)
 
+    @property
+    def type(self) -> Type:
+        return Type(Kind.TEXT, name="record", composite=self)
+
 
 class Collation(IgnoresCommentAndOwner, PublicStruct, frozen=True):
     """An order of texts, and part of the type of those that have it. CREATE COLLATION makes a catalog object of it; a

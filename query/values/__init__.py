@@ -46,6 +46,10 @@ class Interval(NamedTuple):
     days: int = 0
     microseconds: int = 0
 
+    @staticmethod
+    def of(span: datetime.timedelta) -> Interval:
+        return Interval(0, span.days, span.seconds * 1_000_000 + span.microseconds)
+
     def __str__(self) -> str:
         """As PostgreSQL's intervalstyle postgres: 1 year 2 mons -3 days +04:05:06."""
         months, days, microseconds = self
@@ -221,13 +225,9 @@ def enumerated(enumeration: Enumeration) -> Type:
     return Type(Kind.TEXT, enumeration=enumeration)
 
 
-def composed(composite: Composite) -> Type:
-    return Type(Kind.TEXT, name="record", composite=composite)
-
-
 def record(names: Sequence[str], types: Sequence[Type]) -> Type:
     """The composite type of rows that belong to no table or type."""
-    return composed(Composite(0, 0, "record", tuple(names), tuple(types)))
+    return Composite(0, 0, "record", tuple(names), tuple(types)).type
 
 
 def array(element: Type) -> Type:

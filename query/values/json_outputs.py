@@ -124,3 +124,11 @@ def interoperable(value: Any) -> object:
         is_kept = value.is_finite() and abs(near := float(value)) <= _SAFE_INTEGER and Decimal(repr(near)) == value
         return value if is_kept else f"{value:f}"
     return value
+
+
+def document_text(value: object) -> str:
+    """encode_document() as a text, also for numbers of any size."""
+    try:
+        return encode_document(value).decode()
+    except OverflowError:  # an integer of more than 64 bits
+        return write_json(value)

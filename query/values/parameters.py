@@ -132,7 +132,7 @@ def _items(items: Sequence[Any]) -> list[object]:
 
 
 _CONVERSIONS: dict[type, Callable[[Any], object]] = {
-    datetime.timedelta: lambda value: Interval(0, value.days, value.seconds * 1_000_000 + value.microseconds),
+    datetime.timedelta: Interval.of,
     bytearray: bytes,
     memoryview: bytes,
     list: _items,

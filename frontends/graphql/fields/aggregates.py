@@ -45,7 +45,6 @@ from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import SEARCH, Attribute, Entity
 from phantomdb.query._ext.wire.json_writer import ConvertedShape
 from phantomdb.query.plans import plan
-from phantomdb.query.plans.rewrite import outputs
 from phantomdb.query.values import INT, Kind
 
 _PARTS = "YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE"
@@ -161,20 +160,18 @@ class AggregateField(SchemaField, Struct, frozen=True):
         order, having = groups.order(arguments.get("orderBy") or ()), groups.having(arguments.get("having"))
         node = groups.related.with_joins(target.node())
         node = plan.Aggregate(
-            node if test is None else plan.Filter(node, test),
+            builder.filter(node, test),
             tuple(groups.keys.values()),
             tuple(groups.aggregates.values()),
         )
-        if groups.rows.items:
-            node = plan.Project(node, (*[plan.Item(column, column) for column in outputs(node)], *groups.rows.items))
+        node = builder.extend(node, groups.rows.items)
         if self.is_grouped:
-            node = node if having is None else plan.Filter(node, having)
-            node = plan.Sort(node, builder.ordered(order)) if order else node
+            node = builder.sort(builder.filter(node, having), order)
             limit, offset = (
                 None if arguments.get(name) is None else value_of(builder, arguments[name], INT)
                 for name in ("limit", "offset")
             )
-            node = node if limit is None and offset is None else plan.Limit(node, limit, offset)
+            node = builder.limit(node, limit, offset)
         index = selection.output_index(selection.computed(groups.rows.rows(node), "groups"))
         if self.is_grouped:
             return Member(index, WHOLE_ROW, compiler.list_shape(shape), False)

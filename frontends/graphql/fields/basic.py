@@ -54,7 +54,7 @@ from phantomdb.frontends.graphql.schema.scalars import identity_shape_of, loose_
 from phantomdb.query._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
-from phantomdb.query.values import BIGINT, BOOL, DOUBLE, INT, JSON_TEXT, Kind
+from phantomdb.query.values import BIGINT, DOUBLE, INT, JSON_TEXT, Kind
 
 
 class AttributeField(SchemaField, Struct, frozen=True):
@@ -302,7 +302,7 @@ def _exists(target: RowSource, link: plan.Expression | None, tests: Arguments) -
     if (passes := where(target, tests)) is None and tests:
         return None
     test = target.builder.both(link, passes) or plan.TRUE
-    return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, plan.Filter(target.node(), test), ())
+    return target.builder.exists(target.builder.filter(target.node(), test))
 
 
 def _aggregate_test(source: RowSource, relation: Relation, conditions: Arguments) -> plan.Expression | None:
@@ -314,8 +314,8 @@ def _aggregate_test(source: RowSource, relation: Relation, conditions: Arguments
         return None
     rows = source.builder.both(join_condition(source, target, relation), where(target, conditions.get("where")))
     assert rows is not None
-    node = plan.Aggregate(plan.Filter(target.node(), rows), (), tuple(groups.aggregates.values()))
-    return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, plan.Filter(node, having), ())
+    node = plan.Aggregate(source.builder.filter(target.node(), rows), (), tuple(groups.aggregates.values()))
+    return source.builder.exists(source.builder.filter(node, having))
 
 
 def require_conditions(entity: Entity, conditions: Arguments, schema: SchemaBase) -> None:

@@ -14,12 +14,12 @@ from typing import Any
 
 from graphql import GraphQLError
 
+from phantomdb.frontends.graphql.errors import OTHER_TYPE
 from phantomdb.frontends.graphql.planning.compiler import Arguments
 from phantomdb.frontends.graphql.planning.records import stored_value
 from phantomdb.frontends.graphql.planning.slots import type_of
 from phantomdb.frontends.graphql.schema.inputs import COMBINATIONS
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
-from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE
 from phantomdb.query.functions.registry import resolve
 from phantomdb.query.values import BIGINT, JSON, JSON_NULL, Type
 from phantomdb.query.values.casts import caster

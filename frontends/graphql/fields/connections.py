@@ -167,10 +167,8 @@ class ConnectionField(SchemaField, Struct, frozen=True):
         target, test = rows_of(source, self.entity, self.origin, arguments)
         node = target.node()
         count = builder.column(BIGINT, "count")
-        counted = plan.Aggregate(
-            node if test is None else plan.Filter(node, test), (), (plan.Item(count, builder.aggregate("count", [])),)
-        )
-        return selection.output_index(plan.Subquery(BIGINT, plan.SubqueryKind.SCALAR, counted, (count,)))
+        counted = plan.Aggregate(builder.filter(node, test), (), (plan.Item(count, builder.aggregate("count", [])),))
+        return selection.output_index(builder.scalar(counted, count))
 
 
 def _size(arguments: Arguments) -> tuple[int, bool]:

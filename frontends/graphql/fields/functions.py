@@ -105,11 +105,10 @@ class FunctionField(SchemaField, Struct, frozen=True):
             return Member(index, WHOLE_ROW, shape_of(routine.result), True)
         compiler.meter.add_values(arguments.get("limit"))
         call, position = rows_call(source, routine, arguments), compiler.builder.column(BIGINT, "position")
-        node: plan.Node = plan.Sort(
-            plan.TableFunction(call.name, call.arguments, call.columns, position), (plan.SortKey(position),)
+        node = compiler.builder.sort(
+            plan.TableFunction(call.name, call.arguments, call.columns, position), [plan.SortKey(position)]
         )
-        count, skipped = row_count(compiler, arguments), rows_skipped(compiler, arguments)
-        node = node if count is None and skipped is None else plan.Limit(node, count, skipped)
+        node = compiler.builder.limit(node, row_count(compiler, arguments), rows_skipped(compiler, arguments))
         values = Selection(source)
         values.output_index(call.columns[0])
         return Member(selection.output_index(values.rows(node)), WHOLE_ROW, _values_shape(compiler, routine), False)
@@ -141,7 +140,7 @@ class VolatileField(SchemaField, Struct, frozen=True):
         routine, builder, is_set = self.routine, compiler.builder, self.routine.function.is_set
         if routine.is_python and not is_set:  # unlike a stored function, it cannot be called for rows
             item = plan.Item(builder.column(routine.result), value_call(RowSource(compiler, None), routine, arguments))
-            query = plan.Query(plan.Project(plan.Values((), ((),)), (item,)), ("",), (item.column,))
+            query = plan.Query(plan.Project(builder.one_row(), (item,)), ("",), (item.column,))
             shape: JsonShape = _row_shape(routine)
             return CompiledCall(name, nodes, shape, True, query, None)
         call = rows_call(RowSource(compiler, None), routine, arguments)

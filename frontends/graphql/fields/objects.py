@@ -16,6 +16,7 @@ from typing import Any
 from graphql import FieldNode, GraphQLError, GraphQLField, GraphQLObjectType
 from msgspec import Struct
 
+from phantomdb.frontends.graphql.errors import OTHER_TYPE
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
@@ -27,7 +28,7 @@ from phantomdb.frontends.graphql.planning.compiler import (
     Selection,
 )
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
-from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE, loose_shape_of, output_type
+from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, output_type
 from phantomdb.query._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape
 from phantomdb.query.values import JSON_NULL
 

@@ -8,7 +8,7 @@
     def cancel(context: Context, flight: int) -> int:
         return context.sql("DELETE FROM booking WHERE flight_id = ?", (flight,)).row_count
 
-An App's decorators make a Resolver (python/signatures.py). The parameters of a computed field are attributes
+An App's decorators make a Resolver (phantomdb/app/fields). The parameters of a computed field are attributes
 of the row, which the plan then reads. Its keyword-only parameters are arguments in GraphQL, as are all parameters of a
 root field except the context. Types come from the annotations (python/). An exception is an error of the field; only
 the text of a GraphQLError or PhantomError leaves the process.
@@ -46,24 +46,23 @@ from phantomdb.frontends.graphql.schema.additions import warn_once
 from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.names import field_name
 from phantomdb.query._ext.wire.json_writer import ConvertedShape, JsonShape
-from phantomdb.query.python_functions.context import Context, call_with_context
-from phantomdb.query.python_functions.results import require_finished
-from phantomdb.query.roles import BUILT_IN, OWNER, AnyRole, Role, role_named
 from phantomdb.query.values.outputs import python_rows
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.schema.base import SchemaBase
     from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.sessions.session import Session
 
 Function = Callable[..., object]
+Caller = Callable[["Session | None", list[object], dict[str, object]], object]  # (session, columns, arguments)
 RUN: ContextVar[Run] = ContextVar("run")  # for computed fields, which are called while the response is written
 ROOTS = "Query", "Mutation"
 
 
 class Resolver(Struct, frozen=True):
     """A function with its types in GraphQL. `owner`: the type that has the field; empty until a schema has found the
-    type of `table`. `context`: the name of that parameter, and its position if it stands among the `columns`."""
+    type of `table`. `call` runs the function; it needs the session only if that `takes_context`."""
 
     owner: str
     table: str
@@ -71,7 +70,8 @@ class Resolver(Struct, frozen=True):
     columns: tuple[Column, ...]
     arguments: Mapping[str, Argument]  # by their names in GraphQL
     result: types.Checked
-    context: tuple[str, int | None] | None
+    call: Caller
+    takes_context: bool
     roles: frozenset[str] | None  # None: all who may read the attributes; only for a field of rows
 
     @property
@@ -79,12 +79,8 @@ class Resolver(Struct, frozen=True):
         return self.owner in ROOTS
 
     def is_for(self, rights: Rights) -> bool:
-        """Whether the role gets the field: it is the admin, is among `roles`, or inherits from one that is. A writer is
-        a reader too."""
-        if self.roles is None:
-            return True
-        levels = [name for name, level in BUILT_IN.items() if level <= (rights.level or 0)]
-        return rights.level is Role.ADMIN or not rights.names.union(levels).isdisjoint(self.roles)
+        """Whether the role gets the field."""
+        return self.roles is None or rights.is_among(self.roles)
 
     @property
     def name(self) -> str:
@@ -118,31 +114,6 @@ class Resolver(Struct, frozen=True):
             description=inspect.getdoc(self.function),
             extensions={SCHEMA_FIELD: schema_field},
         )
-
-    def call(self, run: Run | None, values: list[object], arguments: Arguments) -> object:
-        """`values`: of the columns. `run` may be None if it takes no context."""
-        keywords = keywords_of(self.arguments, arguments) if self.arguments else {}
-        if self.context is None:
-            returned = self.function(*values, **keywords)
-        else:
-            assert run is not None
-            name, position = self.context
-
-            def with_context(context: Context) -> object:
-                if position is None:
-                    keywords[name] = context
-                    return self.function(*values, **keywords)
-                return self.function(*values[:position], context, *values[position:], **keywords)
-
-            returned = call_with_context(run.session, with_context, may_write=self.owner == "Mutation")
-        require_finished(returned, self.function.__name__)
-        return returned
-
-
-def role_names(roles: AnyRole | Iterable[AnyRole]) -> frozenset[str]:
-    """The names of one role or several. Raises InvalidArgument for anything else."""
-    several = roles if isinstance(roles, Iterable) and not isinstance(roles, str) else [roles]
-    return frozenset(str(Role.ADMIN if role == OWNER else role_named(role)) for role in several)
 
 
 def in_catalog(resolvers: Iterable[Resolver], catalog: Catalog, entities: Mapping[int, Entity]) -> Iterator[Resolver]:
@@ -185,7 +156,7 @@ class ComputedField(SchemaField, Struct, frozen=True):
     ) -> Member:
         resolver, compiler = self.resolver, selection.compiler
         compiler.calls_python = True
-        runs_statements = resolver.context is not None or bool(resolver.returned_tables)
+        runs_statements = resolver.takes_context or bool(resolver.returned_tables)
         if runs_statements and compiler.as_of is not None:
             raise GraphQLError(f"{resolver.name} cannot be selected with asOf: its function would read today's rows")
         if runs_statements:
@@ -197,7 +168,8 @@ class ComputedField(SchemaField, Struct, frozen=True):
         def value(row: Sequence[object]) -> object:
             run, stored = RUN.get() if runs_statements else None, [row[index] for index in indexes]
             values = list(map(call, readers, stored if convert is None else convert(stored)))
-            return output.prepare(resolver.call(run, values, arguments), run)
+            keywords = keywords_of(resolver.arguments, arguments) if resolver.arguments else {}
+            return output.prepare(resolver.call(None if run is None else run.session, values, keywords), run)
 
         is_nullable = resolver.result.type.is_nullable
         return Member(WHOLE_ROW, WHOLE_ROW, ConvertedShape(value, output.shape, is_nullable), is_nullable)
@@ -216,7 +188,8 @@ class CompiledResolver(Struct, frozen=True):
     query: None = None
 
     def run(self, run: Run) -> object:
-        result = self.resolver.call(run, [], self.arguments(run.variables))
+        resolver, given = self.resolver, self.arguments(run.variables)
+        result = resolver.call(run.session, [], keywords_of(resolver.arguments, given) if resolver.arguments else {})
         if run.session.cancellation is not None:  # the function may have taken longer than the request may
             run.session.cancellation.check()
         return self.output.prepare(result, run)

@@ -35,7 +35,7 @@ from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
 from phantomdb.query.plugins.services import service
 from phantomdb.query.result import Result
-from phantomdb.query.values import Composite, composed
+from phantomdb.query.values import Composite
 from phantomdb.query.values.casts import record_of
 
 _ASSIGNED = {"inc": "{0} + {1}", "merge": "coalesce({0}::jsonb || {1}::jsonb, {1}::jsonb)", "append": "{0} || {1}"}
@@ -57,7 +57,7 @@ def view_mutation(
         return CompiledViewMutation(
             name, nodes, count, arguments, Statements(schema, entity, verb, False), composite, None
         )
-    rows = Selection(ReturnedSource(compiler, entity, composed(composite)))
+    rows = Selection(ReturnedSource(compiler, entity, composite.type))
     shape = compiler.list_shape(
         compiler.object(rows, rows.source, schema.object_type(entity), nodes), advice=WRITE_FEWER
     )

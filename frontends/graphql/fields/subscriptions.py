@@ -61,16 +61,15 @@ from phantomdb.query._ext.wire.json_writer import (
 )
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import FeatureNotSupported
-from phantomdb.query.feeds.hub import ChangeStream
 from phantomdb.query.live.queries import LiveUpdate
 from phantomdb.query.plans import plan
 from phantomdb.query.tables.rows import HIDDEN
 from phantomdb.query.values import BIGINT, JSON
-from phantomdb.query.values.outputs import stored_rows
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.sessions.session import Session
+    from phantomdb.query.tables.subscription import Subscription
 
 _TOKEN, _JSON = scalar_of(BIGINT), scalar_of(JSON)
 _NUMBER, _TEXT = ValueShape(json_writer.INTEGER), ValueShape(json_writer.TEXT)
@@ -362,14 +361,14 @@ class _Changes(SubscribedField, Struct, frozen=True):
     query: None = None
     is_nullable: bool = False
 
-    def stream(self, session: Session, parameters: Sequence[Any]) -> ChangeStream:
+    def stream(self, session: Session, parameters: Sequence[Any]) -> Subscription[Any]:
         tables, since, begin = (
             parameters[argument.index] if isinstance(argument, Slot) else argument
             for argument in (self.tables, self.since, self.begin)
         )
         wanted = self.all if tables is None else frozenset().union(*map(self._tables, tables))
         changes = session.change_stream(wanted, since)
-        changes._form = stored_rows
+        changes._as_stored()
         if begin:
             changes._begin()
         return changes

@@ -11,9 +11,8 @@ from phantomdb.frontends.graphql.planning.records import planned_value
 from phantomdb.frontends.graphql.schema.model import Entity, Relation
 from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.query.catalog.objects import Table
-from phantomdb.query.catalog.signatures import leading_arguments
 from phantomdb.query.plans import plan
-from phantomdb.query.values import BIGINT, BOOL, Type, array, composed, row
+from phantomdb.query.values import BIGINT, BOOL, Type, array, row
 
 Origin = Relation | Routine | None  # of the rows of a field: a relation, a function, or the whole table
 
@@ -66,7 +65,7 @@ def _arguments(outer: RowSource, routine: Routine, arguments: Arguments, result:
             values.append(parameter.default.bound)
         else:
             values.append(planned_value(builder, parameter.type, routine.records.get(name), arguments.get(name)))
-    return tuple(values) if routine.is_python else (*leading_arguments(routine.function, result), *values)
+    return tuple(values) if routine.is_python else (*routine.function.leading_arguments(result), *values)
 
 
 def _whole_row(source: RowSource) -> plan.Expression:
@@ -76,7 +75,7 @@ def _whole_row(source: RowSource) -> plan.Expression:
     assert composite is not None
     by_column = {item.column: item for item in entity.attributes.values()}
     return source.builder.row(
-        composed(composite),
+        composite.type,
         [
             source.value(by_column[number]) if number in by_column else plan.Literal(type_, None)
             for number, type_ in zip(_numbers(entity), composite.types, strict=True)
@@ -133,8 +132,7 @@ class ResultSource(RowSource):
         if self._is_correlated:
             return plan.TableFunction(rows.name, rows.arguments, rows.columns, self._position)
         # A call with ordinality is never inlined, and a subscription would then depend on whole tables.
-        number = self.builder.aggregate("row_number", [])
-        return plan.Window(rows, (plan.Item(self._position, plan.WindowCall(number.type, number)),))
+        return self.builder.number_rows(rows, self._position)
 
 
 class ReturnedSource(ResultSource):

@@ -45,7 +45,6 @@ from graphql import (
     get_named_type,
 )
 from msgspec import Struct, field
-from msgspec.structs import replace
 
 from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
 from phantomdb.frontends.graphql.limits import READ_FEWER, Meter
@@ -53,17 +52,17 @@ from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import DOCUMENT, Attribute, Entity, Relation
 from phantomdb.query._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
+from phantomdb.query.access.views import view_rows
 from phantomdb.query.catalog.objects import FLEXIBLE_KEY, Table, View
-from phantomdb.query.planning.known_fields import column_type
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
-from phantomdb.query.plans.rewrite import outputs, renumbered, transform
 from phantomdb.query.plugins.services import service
-from phantomdb.query.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
+from phantomdb.query.values import ANY, BYTES, TIMESTAMPTZ, Kind
 
 if TYPE_CHECKING:
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.query.values import Type
 
 SCHEMA_FIELD = "phantomdb"  # in the extensions of each field of the schema
 WHOLE_ROW = -1  # in place of the index of a column: the row itself
@@ -145,7 +144,7 @@ class RowSource:
 
     def __init__(self, compiler: Compiler, entity: Entity | None, keys: plan.Expression | None = None) -> None:
         self.compiler, self.builder, self._entity, self._keys = compiler, compiler.builder, entity, keys
-        self._columns: dict[int, plan.ScanColumn] = {}
+        self._columns: dict[int, plan.Column] = {}
         self._junction: tuple[RowSource, plan.Expression] | None = None  # that leads to these rows
 
     @property
@@ -155,8 +154,7 @@ class RowSource:
 
     def column(self, number: int) -> plan.Column:
         """The column of the plan for a stored column, given its id or ROW_KEY; of a view, given its position."""
-        scan_column = self._columns.get(number)
-        if scan_column is None:
+        if number not in self._columns:
             relation = self.entity.relation
             if number == plan.ROW_KEY:
                 new = self.builder.column(BYTES, "row key")
@@ -165,8 +163,8 @@ class RowSource:
                 new = self.builder.column(stored.type, stored.name)
             else:
                 new = self.builder.column(relation.column_types[number], relation.column_names[number])
-            scan_column = self._columns[number] = plan.ScanColumn(new, number)
-        return scan_column.column
+            self._columns[number] = new
+        return self._columns[number]
 
     def value(self, attribute: Attribute) -> plan.Expression:
         """An attribute's value: a column, or a field of a document."""
@@ -175,9 +173,8 @@ class RowSource:
             return self.builder.call("whole document", [self.column(self.entity.row_key[0]), column])
         if not self.entity.is_collection and not path:
             return column
-        type_ = column_type(attribute.type)
-        if type_.kind is Kind.JSON or not self.compiler.reads_types or path in self.compiler.schema.untyped:
-            type_ = ANY
+        is_typed = self.compiler.reads_types and path not in self.compiler.schema.untyped
+        type_ = read_type(attribute.type) if is_typed else ANY
         return plan.Field(self.builder.field_type(path, type_), column, path) if path or type_ != ANY else column
 
     def ends(self, relation: Relation) -> list[plan.Expression]:
@@ -199,38 +196,28 @@ class RowSource:
         if self._junction is None:
             return self._scan()
         junction, test = self._junction
-        return plan.Join(plan.JoinKind.INNER, junction.node(), self._scan(), test)
+        return self.builder.join(junction.node(), self._scan(), test)
 
     def _scan(self) -> plan.Node:
         if self._entity is None:
-            return plan.Values((), ((),))
-        relation, columns = self._entity.relation, tuple(self._columns.values())
-        self.compiler.tables.add(relation.id)
+            return self.builder.one_row()
+        compiler, relation, as_of = self.compiler, self._entity.relation, self.compiler.as_of
+        compiler.tables.add(relation.id)
         if isinstance(relation, Table):
             if self._keys is not None:
-                return plan.RowsByKey(relation.id, columns, self._keys)
-            return plan.Scan(relation.id, columns, self.compiler.as_of)
+                return self.builder.look_up(relation.id, self._columns, self._keys)
+            return self.builder.scan(relation.id, self._columns, as_of)
         assert isinstance(relation, View)
-        self.compiler.tables.update(relation.depends_on)
-        if self.compiler.schema.rights.is_limited:  # the core decides with whose rights the view reads
-            if self.compiler.as_of is not None and self.compiler.schema.rights.hides_rows:
-                raise GraphQLError(f"{self.entity.name} is a view, which only an admin can read with asOf")
-            shown = tuple(plan.ScanColumn(item.column, item.stored + 1) for item in columns)
-            return plan.ViewScan(relation.id, shown, self.compiler.as_of)
-        schema, query = self.compiler.schema, relation.query_to_run()
-        if schema.catalog.has_roles:
-            from phantomdb.query.enforcement.guard import guard_for_views, is_of_roles
+        compiler.tables.update(relation.depends_on)
+        catalog, rights = compiler.schema.catalog, compiler.schema.rights
+        if as_of is not None and rights.hides_rows:
+            raise GraphQLError(f"{self.entity.name} is a view, which only an admin can read with asOf")
+        return view_rows(self.builder, catalog, rights, relation, self._columns, as_of, compiler.common_tables.__next__)
 
-            if is_of_roles(relation):
-                query = guard_for_views(schema.catalog, schema.rights.role).query_of(relation)
-        query = renumbered(query, self.builder.column, lambda: next(self.compiler.common_tables))
-        node, as_of = query.plan, self.compiler.as_of
-        if as_of is not None:
-            node = transform(
-                node,
-                lambda part: replace(part, as_of=as_of) if isinstance(part, plan.Scan) and part.as_of is None else part,
-            )
-        return plan.Project(node, tuple(plan.Item(item.column, query.columns[item.stored]) for item in columns))
+
+def read_type(known: Type) -> Type:
+    """The type in which a plan reads a field. Objects, arrays and values that only documents have are `any`."""
+    return known if known.kind < Kind.JSON else ANY
 
 
 S = TypeVar("S", bound=RowSource)
@@ -290,7 +277,7 @@ class Selection(Struct):
 
     def with_joins(self, node: plan.Node) -> plan.Node:
         for source, test in self.joins:
-            node = plan.Join(plan.JoinKind.LEFT, node, source.node(), test)
+            node = source.builder.join(node, source.node(), test, keeps_left=True)
         return node
 
     def node(
@@ -306,18 +293,14 @@ class Selection(Struct):
         values in `distinct`, only the first is kept."""
         if not self.outputs:
             self.output_index(plan.TRUE)
-        node = self.source.node()
+        builder, node = self.source.builder, self.source.node()
         if before is not None:
             node = before.with_joins(node)
-        node = node if test is None else plan.Filter(node, test)  # the optimizer moves it to its table
+        node = builder.filter(node, test)  # the optimizer moves it to its table
         if distinct:
-            first = self.source.builder.ordered([*map(plan.SortKey, distinct), *order])
-            on = tuple([key.expression for key in self.source.builder.ordered(list(map(plan.SortKey, distinct)))])
-            node = plan.Distinct(node, tuple(outputs(node)), on, first)
-        node = plan.Sort(node, self.source.builder.ordered(order)) if order else node
-        if limit is not None or offset is not None:
-            node = plan.Limit(node, limit, offset)
-        node = self.with_joins(node)
+            on = [key.expression for key in builder.ordered(list(map(plan.SortKey, distinct)))]
+            node = builder.distinct_on(node, on, builder.ordered([*map(plan.SortKey, distinct), *order]))
+        node = self.with_joins(builder.limit(builder.sort(node, order), limit, offset))
         if self.items:
             keys = [
                 key.expression if isinstance(key.expression, plan.Column) else self.computed(key.expression)
@@ -337,7 +320,7 @@ class Selection(Struct):
                 ),
             )
         if order and (self.joins or self.items):  # a join need not keep it; if it does, this costs nothing
-            node = plan.Sort(node, self.source.builder.ordered(order))
+            node = builder.sort(node, order)
         return node
 
     def query(self, node: plan.Node) -> plan.Query:
@@ -347,11 +330,9 @@ class Selection(Struct):
             tuple(self.outputs.values()),
         )
 
-    def rows(self, node: plan.Node) -> plan.Subquery:
+    def rows(self, node: plan.Node) -> plan.Expression:
         """All rows as one value of the outer row."""
-        columns = tuple(self.outputs.values())
-        type_ = array(row(tuple(column.type for column in columns)))
-        return plan.Subquery(type_, plan.SubqueryKind.ROWS, node, columns)
+        return self.source.builder.nest(node, list(self.outputs.values()))
 
 
 def _mark_omitted(node: ValueNode, type_: Any, value: Any, variables: VariableValues) -> None:

@@ -22,10 +22,10 @@ from msgspec.structs import replace
 
 from phantomdb.frontends.graphql.schema.model import Attribute
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
-from phantomdb.query.functions.documents.comparisons import is_only_text
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
-from phantomdb.query.values import ANY, BOOL, DOUBLE, JSON, JSON_TEXT, REAL, TEXT, Kind, Type, array, with_documents
+from phantomdb.query.plans.json_comparisons import among_readings, compare_json
+from phantomdb.query.values import ANY, BOOL, DOUBLE, JSON, JSON_TEXT, REAL, TEXT, Kind, Type, array
 
 MANY_ITEMS = 50  # from this length on a list is one value of the plan, as a variable's list is
 
@@ -85,29 +85,11 @@ def _as_stored(builder: Builder, value: Expression, operand: Expression) -> Expr
 
 def _compare(symbol: str) -> Callable[[Builder, Expression, Expression], Expression]:
     def build(builder: Builder, value: Expression, other: Expression) -> Expression:
-        if symbol in ("=", "<>") and _has_readings(value, other):
-            return _among_readings("= any" if symbol == "=" else "<> all", value, other)
+        if symbol in ("=", "<>") and (test := among_readings(value, [other], is_negated=symbol == "<>")):
+            return test
         return builder.compare(symbol, value, operand_beside(builder, value, other))
 
     return build
-
-
-def _has_readings(value: Expression, operand: Expression) -> bool:
-    """Whether a JSON operand may be a string that stands for a time, a UUID or the like in a document."""
-    if operand.type.innermost != JSON or value.type not in (ANY, JSON):
-        return False
-    if isinstance(value, plan.Column) and value.type == JSON:  # a whole column of a table
-        return False
-    if isinstance(operand, plan.Literal) and operand.type == JSON:
-        return isinstance(operand.value, str) and not is_only_text(operand.value)
-    return True
-
-
-def _among_readings(name: str, value: Expression, *operands: Expression) -> Expression:
-    readings = plan.Call(
-        array(value.type), "dynamic readings of json" if value.type == ANY else "json readings", operands
-    )
-    return plan.Call(BOOL, name, (value, readings))
 
 
 def has_key(builder: Builder, value: Expression, key: object, type_: Type) -> Expression:
@@ -124,13 +106,11 @@ def _in(builder: Builder, value: Expression, items: Expression) -> Expression:
         element = items.type.element
         assert element is not None
         listed = [operand_beside(builder, value, value_of(builder, item, element)) for item in items.value]
-        if any(_has_readings(value, item) for item in listed):
-            return _among_readings("= any", value, *listed)
+        if (test := among_readings(value, listed)) is not None:
+            return test
         one, *others = builder.unify([value, *listed], "in")
         return plan.Call(BOOL, "in", (one, *others))
-    if _has_readings(value, items):
-        return _among_readings("= any", value, items)
-    return builder.call("= any", [value, items])
+    return among_readings(value, [items]) or builder.call("= any", [value, items])
 
 
 def _has_part(before: str, after: str) -> Callable[[Builder, Expression, Expression], Expression]:
@@ -215,19 +195,7 @@ _TEXT = {
 
 
 def _of_one_type(operator: Operator, symbol: str) -> Operator:
-    """A comparison of JSON values of one type: 5 is not less than "a", although it sorts before "a"."""
-
-    def build(builder: Builder, value: Expression, other: Expression) -> Expression:
-        one, two = (builder.call("jsonb_typeof", [item]) for item in (value, other))
-        shown = plan.Cast(JSON, value)  # not the field itself, whose dates are no strings
-        test = operator.build(builder, shown, other)
-        if not isinstance(other, plan.Literal) or isinstance(other.value, str):  # a time counts as a string, too
-            readings = plan.Call(array(ANY), "dynamic readings of json", (other,))
-            converted = plan.Call(BOOL, f"dynamic {symbol}", (plan.Cast(ANY, shown), readings))
-            test = builder.case([(plan.Call(BOOL, "json lacks", (shown,)), converted)], test)
-        return builder.case([(builder.compare("=", one, two), test)], None)
-
-    return replace(operator, build=build)
+    return replace(operator, build=lambda builder, value, other: compare_json(builder, symbol, value, other))
 
 
 # For values in documents: one value of the type's class. Only those of the same class can be compared with it.
@@ -241,7 +209,7 @@ _CLASSES: dict[Kind, Any] = {
 def of_class(builder: Builder, value: Expression, type_: Type) -> Expression:
     """A value of a document, cast to the type; NULL where the document has a value of another class."""
     test = plan.Call(BOOL, "is not null", (builder.compare("<", value, plan.Literal(ANY, _CLASSES[type_.kind])),))
-    return plan.Case(type_, ((test, builder.cast(value, type_)),), plan.Literal(type_, None))
+    return builder.case([(test, builder.cast(value, type_))], plan.Literal(type_, None))
 
 
 def has_class(type_: Type) -> bool:
@@ -273,7 +241,7 @@ def condition(builder: Builder, value: Expression, attribute: Attribute, tests: 
     """All `tests` (operator -> operand) of an attribute's value."""
     scalar = scalar_of(attribute.type)
     if value.type.element == JSON_TEXT:
-        value = builder.cast(value, with_documents(value.type), is_explicit=False)
+        value = builder.as_documents(value)
     operators = operators_of(scalar.type, attribute.type.kind is Kind.ARRAY)
     if value.type.kind is Kind.ANY and attribute.type.kind is Kind.ARRAY:
         operators = {**operators, **_DOCUMENT_ARRAY}

@@ -20,10 +20,8 @@ from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.model import NEAR, Entity
 from phantomdb.frontends.graphql.schema.scalars import input_type
 from phantomdb.query.errors import InsufficientPrivilege
-from phantomdb.query.indexes.searchable import BM25, Searchable
-from phantomdb.query.indexes.stems import require_todays_stems
+from phantomdb.query.indexes.searchable import Searchable
 from phantomdb.query.plans import plan
-from phantomdb.query.plans.rewrite import columns_of, outputs, transform
 from phantomdb.query.values import BIGINT, BOOL, DOUBLE, TEXT
 
 RANK_OFFSET = 60.0
@@ -94,26 +92,15 @@ class RankedSource(ScoredSource):
         is_sorted_by_score: bool = True,
     ) -> None:
         super().__init__(compiler, entity)
-        indexed = _with_columns(criterion.searchable.expression, lambda stored: self.column(stored.id))
-        if criterion.searchable.is_text:
-            require_todays_stems(entity.relation, columns_of(criterion.searchable.expression))
-        matches, self._value = (self._words if criterion.searchable.is_text else self._near)(indexed, *criterion)
+        searchable, builder = criterion.searchable, self.builder
+        indexed = searchable.over(self.column)
+        if searchable.is_text:
+            words = builder.cast(value_of(builder, criterion.value, TEXT), TEXT)
+            matches, self._value = searchable.by_words(builder, entity.table, indexed, words)
+        else:
+            matches, self._value = self._near(indexed, *criterion)
         self._test = self.builder.both(conditions(self), matches) or matches
         self.distance = self.builder.column(DOUBLE, "distance") if is_sorted_by_score else self._value
-
-    def _words(
-        self, indexed: plan.Expression, searchable: Searchable, value: object
-    ) -> tuple[plan.Expression, plan.Expression]:
-        """Returns the expressions for whether a row has the words, and for its distance."""
-        call, words = self.builder.call, self.builder.cast(value_of(self.builder, value, TEXT), TEXT)
-        language = [] if searchable.configuration is None else [self.builder.literal(searchable.configuration)]
-        query = call("websearch_to_tsquery", [*language, words])
-        if searchable.ranking == BM25:
-            return call("@@", [call("to_tsvector", [*language, indexed]), query]), call(BM25, [indexed, words])
-        # querytree() drops negations: for `tea & !pot` ts_rank() would measure how close both are, and rank all alike.
-        wanted = self.builder.cast(call("querytree", [query]), query.type)
-        score = self.builder.cast(call(searchable.ranking, [indexed, wanted]), DOUBLE)
-        return call("@@", [indexed, query]), call("negate", [score])
 
     def _near(
         self, indexed: plan.Expression, searchable: Searchable, value: object
@@ -122,17 +109,14 @@ class RankedSource(ScoredSource):
         the index's expression, as a row's does."""
         builder, column = self.builder, self.column(searchable.columns[0])
         given = builder.cast(value_of(builder, value, input_type(column.type)), column.type, is_explicit=False)
-        distance = builder.call(searchable.ranking, [indexed, _with_columns(searchable.expression, lambda _: given)])
+        distance = builder.call(searchable.ranking, [indexed, searchable.over(lambda _: given)])
         return plan.Call(BOOL, "is not null", (column,)), distance
 
     def node(self) -> plan.Node:
-        node = plan.Filter(super().node(), self._test)
-        return _extended(node, self.distance, self._value) if isinstance(self.distance, plan.Column) else node
-
-
-class _Rows(NamedTuple):
-    node: plan.Node
-    columns: tuple[plan.Column, ...]
+        node, distance = self.builder.filter(super().node(), self._test), self.distance
+        return self.builder.extend(
+            node, [plan.Item(distance, self._value)] if isinstance(distance, plan.Column) else []
+        )
 
 
 class FusedSource(ScoredSource):
@@ -147,8 +131,8 @@ class FusedSource(ScoredSource):
 
     def node(self) -> plan.Node:
         builder, key = self.builder, self.column(plan.ROW_KEY)
-        own = [item.column for item in self._columns.values()]
-        node, (rank, *columns) = reduce(self._union, map(self._numbered, self._rankings))
+        own = list(self._columns.values())
+        node, (rank, *columns) = reduce(builder.union_all, map(self._numbered, self._rankings))
         share = builder.call("/", [builder.literal(1.0), builder.call("+", [builder.literal(RANK_OFFSET), rank])])
         is_summed = builder.compare("<=", rank, builder.literal(SUMMED_RANKS))
         values, summed, best = dict(zip(own, columns, strict=True)), builder.column(DOUBLE), builder.column(DOUBLE)
@@ -161,31 +145,16 @@ class FusedSource(ScoredSource):
                 *[plan.Item(column, builder.aggregate("any_value", [value])) for column, value in values.items()],
             ),
         )
-        return _extended(rows, self.distance, builder.call("negate", [builder.call("coalesce", [summed, best])]))
+        distance = builder.call("negate", [builder.call("coalesce", [summed, best])])
+        return builder.extend(rows, [plan.Item(self.distance, distance)])
 
-    def _numbered(self, ranking: RankedSource) -> _Rows:
+    def _numbered(self, ranking: RankedSource) -> tuple[plan.Node, tuple[plan.Column, ...]]:
         """The best rows of one ranking: their ranks, and the columns that this source was asked for."""
         builder, columns = self.builder, [ranking.column(number) for number in self._columns]
-        order = builder.ordered([plan.SortKey(value) for value in (ranking.distance, *ranking.row_key())])
+        order = [plan.SortKey(value) for value in (ranking.distance, *ranking.row_key())]
         node = ranking.node()
         if self._count is not None:
             count = builder.call("greatest", [self._count, builder.literal(SUMMED_RANKS)])
-            node = plan.Limit(plan.Sort(node, order), count)
+            node = builder.limit(builder.sort(node, order), count)
         rank = builder.column(BIGINT, "rank")
-        number = plan.WindowCall(BIGINT, builder.aggregate("row_number", []), (), order)
-        return _Rows(plan.Window(node, (plan.Item(rank, number),)), (rank, *columns))
-
-    def _union(self, left: _Rows, right: _Rows) -> _Rows:
-        columns = tuple([self.builder.column(column.type, column.name) for column in left.columns])
-        node = plan.SetOperation(plan.SetKind.UNION, True, left.node, right.node, columns, left.columns, right.columns)
-        return _Rows(node, columns)
-
-
-def _with_columns(indexed: plan.Expression, value: Callable[[plan.Column], plan.Expression]) -> plan.Expression:
-    """The expression of an index, with a value in place of each stored column."""
-    return transform(indexed, lambda part: value(part) if isinstance(part, plan.Column) else part)
-
-
-def _extended(node: plan.Node, column: plan.Column, value: plan.Expression) -> plan.Project:
-    """The node with one more column."""
-    return plan.Project(node, (*[plan.Item(kept, kept) for kept in outputs(node)], plan.Item(column, value)))
+        return builder.number_rows(node, rank, builder.ordered(order)), (rank, *columns)

@@ -4,5 +4,6 @@ types.py          scalars, lists, enums, models and dataclasses: their types in 
 rows.py           a returned row of a table, which is read again with its relations
 unions.py         a result that is one of several records or rows
 inputs.py         the arguments and columns of a call, and their refusal
-annotations.py    from an annotation to a type; signatures.py: from a function to its field. Only these load pydantic
+
+An App derives them from its functions (phantomdb/app/fields).
 """

@@ -8,10 +8,9 @@ from typing import TYPE_CHECKING, NamedTuple
 from graphql import GraphQLError
 from msgspec import Struct
 
-from phantomdb.frontends.graphql.errors import BAD_USER_INPUT
+from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, UnfitValue
 from phantomdb.frontends.graphql.python.types import ListOf, Member, Omittable, PythonType, Record, without_null
-from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE
-from phantomdb.query.python_functions.results import Problem, Unfit, unshared
+from phantomdb.query.python_functions.results import Unfit, unshared
 from phantomdb.query.values import JSON_NULL
 
 if TYPE_CHECKING:
@@ -34,7 +33,7 @@ class Argument(Struct, frozen=True):
 def keywords_of(arguments: Mapping[str, Argument], given: Mapping[str, object]) -> dict[str, object]:
     """The arguments by their names in Python. Raises a GraphQLError that names each field which does not fit."""
     keywords: dict[str, object] = {}
-    problems: list[Problem] = []
+    problems = []
     for name, argument in arguments.items():
         value = given.get(name)
         if type(value) is argument.plain:
@@ -94,6 +93,4 @@ class Column(NamedTuple):
             if value is None and not self.validator.field.is_required():
                 return self.validator.default()
             problem = "it is null, so the annotation needs `| None`" if value is None else unfit
-            raise GraphQLError(
-                f"{self.where}: the column does not fit the annotation: {problem}", extensions={"code": OTHER_TYPE}
-            ) from None
+            raise UnfitValue(f"{self.where}: the column does not fit the annotation: {problem}") from None

@@ -32,17 +32,17 @@ from graphql import (
     GraphQLString,
 )
 
+from phantomdb.frontends.graphql.errors import UnfitValue
 from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Compiler, Run
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.enums import STANDS_FOR, Labels
-from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE, as_generated, loose_shape_of, output_type
+from phantomdb.frontends.graphql.schema.scalars import as_generated, loose_shape_of, output_type
 from phantomdb.query._ext.wire import json_writer
 from phantomdb.query._ext.wire.json_writer import ConstantShape, JsonShape, ListShape, ObjectShape, ValueShape
 from phantomdb.query.errors import InvalidDefinition
-from phantomdb.query.python_functions.results import Unfit, as_timedeltas
+from phantomdb.query.python_functions.results import Unfit
 from phantomdb.query.types.ranges.values import Range
 from phantomdb.query.values import Enumeration, Interval, Type
-from phantomdb.query.values.parameters import bound_value
 
 if TYPE_CHECKING:
     from phantomdb.query.python_functions.validation import Validator
@@ -95,14 +95,11 @@ def plain_class(validator: Validator) -> type | None:
 
 
 def mismatch(value: object, expected: str) -> GraphQLError:
-    return GraphQLError(
-        f"the function has returned a {type(value).__name__} where {expected} is expected",
-        extensions={"code": OTHER_TYPE},
-    )
+    return UnfitValue(f"the function has returned a {type(value).__name__} where {expected} is expected")
 
 
 def unfit_result(where: str, unfit: Unfit) -> GraphQLError:
-    return GraphQLError(f"{where} does not fit its annotation: {unfit}", extensions={"code": OTHER_TYPE})
+    return UnfitValue(f"{where} does not fit its annotation: {unfit}")
 
 
 def needs_instances(type_: PythonType) -> bool:
@@ -156,14 +153,11 @@ class Omittable(PythonType):
 class Scalar(PythonType):
     """A value of a type of SQL. `bounds`: what the scalar asks of a result beyond its class, such as 32 bits."""
 
-    def __init__(self, type_: Type, bounds: Validator | None, *, is_timedelta: bool = False) -> None:
-        self.type, self._bounds, self._is_timedelta = type_, bounds, is_timedelta
+    def __init__(self, type_: Type, bounds: Validator | None) -> None:
+        self.type, self._bounds = type_, bounds
 
     def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType:
         return cast("GraphQLNullableType", output_type(self.type))
-
-    def read(self, value: object) -> object:
-        return as_timedeltas(value) if self._is_timedelta else super().read(value)
 
     def output(self, compiler: Compiler, nodes: Sequence[FieldNode]) -> Output:
         bounds = self._bounds
@@ -172,13 +166,11 @@ class Scalar(PythonType):
 
         def prepare(value: object, _run: Run | None) -> object:
             if bounds is None or value is None:
-                return bound_value(value) if isinstance(value, datetime.timedelta) else value
+                return Interval.of(value) if isinstance(value, datetime.timedelta) else value
             try:
                 return bounds.valid(value)
             except Unfit as unfit:
-                raise GraphQLError(
-                    f"{output_type(self.type)} cannot represent the result: {unfit}", extensions={"code": OTHER_TYPE}
-                ) from None
+                raise UnfitValue(f"{output_type(self.type)} cannot represent the result: {unfit}") from None
 
         return Output(prepare, loose_shape_of(self.type))
 

@@ -36,7 +36,7 @@ from phantomdb.frontends.graphql.schema.routines import computed_names
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.catalog.references import Relation as Reference
-from phantomdb.query.planning.known_fields import fields_of_collection, known_fields
+from phantomdb.query.planning.known_fields import KnownFields
 
 _WARNINGS_KEPT = 1000
 log = logging.getLogger("phantomdb.graphql")
@@ -66,7 +66,7 @@ def derives(catalog: Catalog, table: Table, name: str) -> bool:
     found = model.entities(
         catalog,
         database,
-        lambda one: known_fields(fields_of_collection(one.enforced_validator, ())),
+        KnownFields.declared,
         TypeNames(),
         Names(),
     )

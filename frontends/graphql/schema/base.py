@@ -22,7 +22,7 @@ from phantomdb.query.roles import AnyRole
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.query import context
+    from phantomdb.query.context import ProgramFunctions
     from phantomdb.query.plugins.services import BoundChange
 
 T = TypeVar("T")
@@ -38,7 +38,7 @@ class Audience(Struct, frozen=True):
     search_path: tuple[str, ...]
     limits: Limits
     schemas: frozenset[str] | None = None
-    functions: context.ProgramFunctions | None = None  # that the program has registered in Python
+    functions: ProgramFunctions | None = None  # that the program has registered in Python
 
     def exposes(self, catalog: Catalog, schema: int) -> bool:
         return self.schemas is None or catalog.schema_by_id(schema).name in self.schemas

@@ -82,8 +82,8 @@ from phantomdb.frontends.graphql.schema.routines import Routine, functions_of, r
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 from phantomdb.query.access.rights import rights_of
 from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.objects import Table
-from phantomdb.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, Table
+from phantomdb.query.planning.known_fields import KnownFields
 from phantomdb.query.values import TIMESTAMPTZ
 
 _DATE_TIME = scalar_of(TIMESTAMPTZ).graphql
@@ -135,10 +135,9 @@ class _RootNames:
             and rights.may_use(function)
             and audience.exposes(catalog, function.schema)
         ]
-        if audience.functions is not None:
-            from phantomdb.frontends.graphql.schema.python_functions import python_functions
-
-            functions += python_functions(catalog, audience)
+        default = None if found is None else catalog.schema(found.id, DEFAULT_SCHEMA)
+        if audience.functions is not None and default is not None and audience.exposes(catalog, default.id):
+            functions += audience.functions.as_fields(catalog, default.id, audience.role)
         readable = {number: entity for number, entity in entities.items() if entity.attributes}
         for routine in routines(
             catalog, functions, readable, types, queries, self._taken_mutations, partial(is_hidden, catalog, audience)
@@ -237,7 +236,7 @@ class Schema(SchemaBase):
     def offered(cls, catalog: Catalog, audience: Audience) -> dict[int, str]:
         """By the id of each table, view and function that the audience's schema has: the first of its fields. That does
         not depend on documents, so none is read."""
-        schema = cls(catalog, audience, lambda table: known_fields(fields_of_collection(table.enforced_validator, ())))
+        schema = cls(catalog, audience, KnownFields.declared)
         roots = [*schema._names.rows.items(), *schema._names.mutations.items()]
         names = {number: name for name, number in reversed(roots)}
         for number, computed in schema._names.computed.items():

@@ -28,23 +28,21 @@ from msgspec import Struct, field
 
 from phantomdb.frontends.graphql.schema.comments import READ, Tags, tags_of
 from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
-from phantomdb.frontends.graphql.schema.views import references_of_views
 from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.lineage import references_of_views
 from phantomdb.query.catalog.objects import (
     DEFAULT_SCHEMA,
-    FLEXIBLE_FIELDS,
     FLEXIBLE_KEY,
     Function,
-    IndexState,
     Place,
     Table,
     View,
 )
 from phantomdb.query.catalog.references import Relation as Reference
-from phantomdb.query.catalog.references import all_relations, is_unique, relations_from
-from phantomdb.query.catalog.views import is_updatable, shown_rows
+from phantomdb.query.catalog.references import all_relations, relations_from
+from phantomdb.query.catalog.views import assignable_columns
 from phantomdb.query.indexes.searchable import Searchable, searchables
-from phantomdb.query.planning.known_fields import Field, KnownFields, fields_of_collection
+from phantomdb.query.planning.known_fields import Field, KnownFields
 from phantomdb.query.plans import plan
 from phantomdb.query.values import ANY, JSON, Composite, Enumeration, Type
 
@@ -323,10 +321,8 @@ class Entity(Struct, eq=False):
             return {}
         if isinstance(relation, Table):
             columns = {column.id for column in relation.columns if not column.generated and column.identity != "always"}
-        elif relation.has_trigger_instead(verb.upper()):
-            columns = set(range(len(relation.column_names)))
         else:
-            columns = {position - 1 for position in shown_rows(relation).positions().values()}
+            columns = assignable_columns(relation, verb.upper()) or set()
         return {
             name: item for name, item in attributes.items() if item.column in columns and verb not in item.tags.omitted
         }
@@ -336,7 +332,7 @@ class Entity(Struct, eq=False):
         relation = self.relation
         if isinstance(relation, Record) or verb in self.tags.omitted:
             return False
-        return isinstance(relation, Table) or relation.has_trigger_instead(verb.upper()) or is_updatable(relation.query)
+        return isinstance(relation, Table) or assignable_columns(relation, verb.upper()) is not None
 
     @property
     def is_view(self) -> bool:
@@ -484,13 +480,7 @@ def _add_columns(entity: Entity) -> None:
         entity.attributes[name] = Attribute(name, column.type, is_nullable, column.id, (), tags_of(column.comment))
     keys = {} if table.has_hidden_key else {table.primary_key: table.id}
     for index in table.indexes:
-        if (
-            index.is_unique
-            and index.state is IndexState.PUBLIC
-            and index.predicate is None
-            and not (index.is_multi_key)
-            and all(part.column is not None and not part.path for part in index.columns)
-        ):
+        if index.is_key:
             keys.setdefault(tuple(part.column or 0 for part in index.columns), index.id)
     for columns, number in keys.items():
         items = tuple(entity.at(Place(column)) for column in columns)
@@ -516,10 +506,9 @@ def _add_fields(entity: Entity, inferred: KnownFields) -> None:
     """Adds the attributes of a collection. A field that no validator declares is left out if its name is taken, because
     such fields change with the documents: requests can still read the whole document."""
     table = entity.table
-    key, fields = table.column(FLEXIBLE_KEY), table.column(FLEXIBLE_FIELDS)
-    assert key is not None and fields is not None
+    key, fields = table.columns
     names = Names((*RESERVED_ATTRIBUTES, FLEXIBLE_KEY, DOCUMENT))
-    declared = {item.name: item for item in fields_of_collection(table.enforced_validator, ())}
+    declared = {item.name: item for item in KnownFields.declared(table)}
     for item in inferred:
         if item.name == FLEXIBLE_KEY:
             entity.attributes[FLEXIBLE_KEY] = Attribute(FLEXIBLE_KEY, item.type, False, key.id)
@@ -601,7 +590,7 @@ def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
     for reference in references:
         entity, other = by_id[reference.target.id], by_id[reference.table.id]
         ends, others = _ends(entity, reference.target_places), _ends(other, reference.places)
-        is_list, tags = not is_unique(reference.table, reference.places), reference_tags(reference)
+        is_list, tags = not reference.table.is_unique_in(reference.places), reference_tags(reference)
         name, endings = other.base_name, ROWS_FIELDS if is_list else ("",)
         if tags.reverse_name:
             name = field_name(tags.reverse_name)
@@ -624,10 +613,10 @@ def junctions(catalog: Catalog, by_id: Mapping[int, Entity]) -> Iterator[tuple[R
             references = [
                 one
                 for one in relations_from(catalog, table)
-                if one.is_unique and one.target.id in by_id and not is_unique(table, one.places)
+                if one.is_unique and one.target.id in by_id and not table.is_unique_in(one.places)
             ]
             for near, far in itertools.permutations(references, 2):
-                if is_unique(table, (*near.places, *far.places)):
+                if table.is_unique_in((*near.places, *far.places)):
                     yield near, far
 
 

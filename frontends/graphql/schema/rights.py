@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Grants, Relation
-from phantomdb.query.access.rights import Rights, column_ids, rights_of
+from phantomdb.query.access.rights import Rights, rights_of
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Table, View
 
@@ -44,7 +44,7 @@ def is_hidden(catalog: Catalog, audience: Audience, number: int) -> bool:
         isinstance(relation, Table | View)
         and not (isinstance(relation, Table) and relation.is_flexible)
         and not audience.exposes(catalog, relation.schema)
-        and all(rights.may("select", relation, column) for column in column_ids(relation))
+        and rights.may_read_all_columns(relation)
     )
 
 

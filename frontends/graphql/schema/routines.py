@@ -29,7 +29,7 @@ from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Function, FunctionParameter
 from phantomdb.query.catalog.signatures import signature_of
 from phantomdb.query.errors import UndefinedObject
-from phantomdb.query.values import VOID, Composite, Type, composed
+from phantomdb.query.values import VOID, Composite, Type
 
 # Those of lists. A function's argument of such a name gets an underscore at its end, if it returns a set.
 _LIST_ARGUMENTS = frozenset({"where", "orderBy", "limit", "offset", "having", "first", "last", "after", "before"})
@@ -180,7 +180,7 @@ def _has_rows(type_: Type) -> bool:
 
 def _record(catalog: Catalog, number: int, name: str, row: Composite, types: TypeNames) -> Entity:
     """The entity of a composite type, or of the rows of one function. `number`: the id of either."""
-    return record_entity(catalog, types, Record(number, name, row.names, row.types, composed(row)))
+    return record_entity(catalog, types, Record(number, name, row.names, row.types, row.type))
 
 
 def _arguments(parameters: list[FunctionParameter], has_list: bool) -> dict[str, FunctionParameter]:

@@ -49,6 +49,7 @@ from graphql import (
 from msgspec import Struct
 
 from phantomdb.core.errors import PhantomError
+from phantomdb.frontends.graphql.errors import OTHER_TYPE
 from phantomdb.frontends.graphql.library import scalar_type
 from phantomdb.query._ext.wire import json_writer
 from phantomdb.query._ext.wire.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
@@ -77,8 +78,8 @@ from phantomdb.query.values import (
     array,
 )
 from phantomdb.query.values.casts import caster
-from phantomdb.query.values.json import read_fraction, write_json
-from phantomdb.query.values.json_outputs import encode_document
+from phantomdb.query.values.json import read_fraction
+from phantomdb.query.values.json_outputs import document_text
 
 
 class Scalar(Struct, frozen=True):
@@ -155,13 +156,6 @@ def _duration(value: Interval) -> str:
     return f"P{date}{'T' if clock else ''}{clock}"
 
 
-def _document(value: object) -> str:
-    try:
-        return encode_document(value).decode()
-    except OverflowError:  # an integer of more than 64 bits
-        return write_json(value)
-
-
 def _json_value(value: Any) -> Any:
     return JSON_NULL if value is None else value
 
@@ -226,7 +220,7 @@ def _quoted(function: Callable[[Any], str]) -> JsonShape:
     return ValueShape(json_writer.QUOTED, function)
 
 
-_JSON_SHAPE = ValueShape(json_writer.WRITTEN, _document)
+_JSON_SHAPE = ValueShape(json_writer.WRITTEN, document_text)
 _ISO = _quoted(lambda value: value.isoformat())
 
 # By the names that data types give as their `graphql_scalar`.
@@ -327,7 +321,7 @@ def identity_shape_of(type_: Type) -> JsonShape:
             if isinstance(value, classes)
             else value
             if isinstance(value, str)
-            else _document(value).strip('"')
+            else document_text(value).strip('"')
         )
     )
 
@@ -382,7 +376,6 @@ _TEXTS: dict[Kind, Callable[[Any], str]] = {
     Kind.TIMESTAMPTZ: lambda value: value.isoformat(),
 }
 
-OTHER_TYPE = "other_type"  # a document's value does not have the known type of its field
 _CLASSES: dict[Kind, tuple[type, ...]] = {
     Kind.BOOL: (bool,),
     Kind.INT: (int,),

@@ -138,7 +138,7 @@ def _element(type_name: pg.TypeName, names: Names | None) -> Type:
     if names is not None and (domain := names.domain(names_of(type_name["names"]), position)) is not None:
         return domain.type
     if names is not None and (composite := names.composite(names_of(type_name["names"]), position)) is not None:
-        return v.composed(composite)
+        return composite.type
     if names is not None and (of_range := names.range_type(names_of(type_name["names"]), position)) is not None:
         return of_range
     *schema, last = names_of(type_name["names"])

@@ -36,7 +36,7 @@ from phantomdb.query.errors import (
     WrongObjectType,
 )
 from phantomdb.query.types import Collation, UserRange
-from phantomdb.query.values import Composite, Enumeration, Type, composed
+from phantomdb.query.values import Composite, Enumeration, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -274,7 +274,7 @@ class Names:
             if self.catalog.has_roles and self.checks_calls:
                 from phantomdb.query.access.calls import require_calls_of_domains
 
-                require_calls_of_domains(self.catalog, composed(composite))
+                require_calls_of_domains(self.catalog, composite.type)
         return composite
 
     def range_type(self, path: list[str], position: int | None = None) -> Type | None:

@@ -23,7 +23,7 @@ from phantomdb.query.errors import (
 )
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import EFFECTS, VOLATILE, facts, is_dynamic_comparison
-from phantomdb.query.values import BOOL, INT, TEXT, Type, composed, record
+from phantomdb.query.values import BOOL, INT, TEXT, Type, record
 from phantomdb.query.values.coercion import category, same_shape, without_parameters
 
 if TYPE_CHECKING:
@@ -194,7 +194,7 @@ class RowBinder:
         type_ = record([name for name, _ in relation.columns], [value.type for value in values])
         own = None if relation.table is None else names.catalog.composite(relation.table)
         if own is not None and type_ == record(own.names, own.types):
-            type_ = composed(own)
+            type_ = own.type
         return self.builder.row(type_, values, self._is_missing(relation))
 
     def _is_missing(self, relation: Relation) -> plan.Expression:

@@ -16,7 +16,6 @@ from phantomdb.frontends.sql.routines.overloads import Invocation, invocation_of
 from phantomdb.frontends.sql.syntax.parse import names_of
 from phantomdb.query import context
 from phantomdb.query.catalog.objects import Function
-from phantomdb.query.catalog.signatures import leading_arguments
 from phantomdb.query.errors import (
     DuplicateColumn,
     FeatureNotSupported,
@@ -45,7 +44,7 @@ def python_function(binder: BaseExpressionBinder, call: pg.FuncCall) -> PythonFu
 
 def arguments_of(invocation: Invocation) -> tuple[plan.Expression, ...]:
     """Returns the arguments of "call routine" and "call aggregate"."""
-    return *leading_arguments(invocation.function, invocation.signature.result), *invocation.arguments
+    return *invocation.function.leading_arguments(invocation.signature.result), *invocation.arguments
 
 
 def bind_function(binder: BaseExpressionBinder, invocation: Invocation, position: int | None) -> plan.Expression:
@@ -179,5 +178,5 @@ def require_execute(binder: BaseExpressionBinder, function: Function) -> None:
 def _rows(binder: BaseExpressionBinder, invocation: Invocation, name: str) -> plan.TableFunction:
     columns = tuple([binder.builder.column(type_, column) for column, type_ in invocation.signature.columns(name)])
     whole = row(tuple([column.type for column in columns]))
-    arguments = (*leading_arguments(invocation.function, whole), *invocation.arguments)
+    arguments = (*invocation.function.leading_arguments(whole), *invocation.arguments)
     return plan.TableFunction("routine rows", arguments, columns)

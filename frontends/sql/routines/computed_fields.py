@@ -15,7 +15,6 @@ from phantomdb.frontends.sql.routines.overloads import fitting, functions_named,
 from phantomdb.frontends.sql.syntax.parse import text_of
 from phantomdb.query.errors import AmbiguousFunction
 from phantomdb.query.plans import plan
-from phantomdb.query.values import composed
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -32,7 +31,7 @@ def of_relation(binder: BaseExpressionBinder, body: pg.ColumnRef, path: list[str
     row = RowBinder(binder).of_relation(relation)
     if relation.view is not None and (own := binder.queries.names.catalog.composite(relation.view)) is not None:
         parts = binder.builder.parts(row)  # without the view's type, it would fit the functions of other relations
-        row = binder.builder.row(composed(own), parts.fields, parts.is_null)
+        row = binder.builder.row(own.type, parts.fields, parts.is_null)
     return _call(binder, body, row, name, position)
 
 

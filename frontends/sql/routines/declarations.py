@@ -23,7 +23,7 @@ from phantomdb.query.errors import (
     UndefinedTable,
 )
 from phantomdb.query.plans.collations import declared_with, is_collatable
-from phantomdb.query.values import RECORD, Type, array, composed
+from phantomdb.query.values import RECORD, Type, array
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -128,7 +128,7 @@ def _row(names: Names, path: list[str]) -> Declared:
     composite = names.composite(path)
     if composite is None:
         raise UndefinedTable(f'relation "{".".join(path)}" does not exist', table=path[-1])
-    return composed(composite), None
+    return composite.type, None
 
 
 def _listed(declared: Declared, is_array: bool) -> Declared:

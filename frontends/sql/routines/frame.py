@@ -24,7 +24,7 @@ from phantomdb.query.errors import (
     UndefinedColumn,
 )
 from phantomdb.query.result import Result, Row
-from phantomdb.query.values import RECORD, TEXT, Composite, Kind, Type, array, composed
+from phantomdb.query.values import RECORD, TEXT, Composite, Kind, Type, array
 from phantomdb.query.values.casts import caster, fields_of, keeps_values, output_text, record_of, writer
 from phantomdb.query.values.coercion import FROM_ZERO, LOST_BOUND, can_cast, same_shape, with_bounds_of
 from phantomdb.query.values.coercion import Context as CastContext
@@ -107,7 +107,7 @@ class Frame(FrameFields):
             values = list(self.values[slot] or (None,) * len(row.types))
             values[position] = None if value is None else _field_converter(source, row.types[position])(value)
             if slot in self.domains:
-                self.require_domains(tuple(values), composed(row), self.domains[slot])
+                self.require_domains(tuple(values), row.type, self.domains[slot])
             self.values[slot] = tuple(values)
             return
         type_ = self.types[slot]

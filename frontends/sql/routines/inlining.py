@@ -27,7 +27,7 @@ from phantomdb.frontends.sql.routines.overloads import functions_named, own_name
 from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in, split
 from phantomdb.query.catalog.kinds import TYPE_CLASSES
 from phantomdb.query.catalog.objects import Function, Table, View
-from phantomdb.query.catalog.signatures import Signature, instance_of, leading_arguments, row_type_names, signature_of
+from phantomdb.query.catalog.signatures import Signature, instance_of, row_type_names, signature_of
 from phantomdb.query.errors import InvalidFunctionDefinition, QueryError, UndefinedParameter
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import overloads
@@ -177,7 +177,7 @@ def inlined(
             pass
         finally:
             queries.may_have_effects = may_have_effects
-        return replace(part, arguments=(*leading_arguments(function, part.arguments[2].type), *arguments))
+        return replace(part, arguments=(*function.leading_arguments(part.arguments[2].type), *arguments))
 
     return transform(tree, change)
 

@@ -61,7 +61,7 @@ from phantomdb.query.roles import Role
 from phantomdb.query.sessions.session import Session
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.types.polymorphic import is_polymorphic
-from phantomdb.query.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array, composed
+from phantomdb.query.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array
 from phantomdb.query.values.coercion import FROM_ZERO
 
 if TYPE_CHECKING:
@@ -196,7 +196,7 @@ class Programs(Bounded[Hashable, Entry]):
             return entry
         signature = signature_of(function, catalog)
         if table and (row := catalog.composite(table)) is not None:
-            signature = signature._replace(result=composed(row))
+            signature = signature._replace(result=row.type)
         is_same = entry is not None and (entry.function, entry.signature) == (function, signature)
         program = entry.program if entry is not None and is_same else compiled(function, signature)
         return self.put(key, Entry(function, catalog, signature, program))

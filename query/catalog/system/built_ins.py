@@ -25,7 +25,7 @@ from phantomdb.query.catalog.system.types import (
 )
 from phantomdb.query.functions.registry import Derived, Like, Overload, Pattern, all_overloads, overloads
 from phantomdb.query.types import registry
-from phantomdb.query.values import DATE, Composite, Type, array, composed
+from phantomdb.query.values import DATE, Composite, Type, array
 from phantomdb.query.values.coercion import Context, can_cast
 
 # Parts of the language that the registry has as functions.
@@ -70,7 +70,7 @@ def _samples() -> dict[str, Type]:
     """A type for each polymorphic one, to learn how a result depends on the arguments."""
     spans = {"anyrange": "daterange", "anymultirange": "datemultirange"}
     declared = {name: definition.declare() for name, own in spans.items() if (definition := registry.named(own))}
-    row = composed(Composite(0, 0, "record", ("day",), (DATE,)))  # some functions of any type take only rows
+    row = Composite(0, 0, "record", ("day",), (DATE,)).type  # some functions of any type take only rows
     return {"anyelement": DATE, "any": row, "anynonarray": row, "anyarray": array(DATE), **declared}
 
 

@@ -19,7 +19,7 @@ from phantomdb.query.catalog.types.domains import with_domain_checks, without_do
 from phantomdb.query.catalog.work import Change, ConvertColumn, RowWork, ValidateForeignKey
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.plans import plan
-from phantomdb.query.values import TEXT, Composite, Kind, Type, array, composed
+from phantomdb.query.values import TEXT, Composite, Kind, Type, array
 
 
 def obstacle_to_storing(catalog: Catalog, composite: Composite) -> str | None:
@@ -107,7 +107,7 @@ def convert_column(catalog: Catalog, table: int, column: int, composite: Composi
     """Gives a column the type's new fields. Those that have kept their names keep their values."""
 
     def changed(type_: Type) -> Type:
-        return composed(composite) if type_.element is None else array(changed(type_.element))
+        return composite.type if type_.element is None else array(changed(type_.element))
 
     before = catalog.table(table).column_by_id(column)
     of = catalog.table(table)

@@ -11,7 +11,7 @@ from bson import ObjectId
 import phantomdb
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.graphql.planning import compiler
-from phantomdb.frontends.graphql.schema.field_types import MANY_DOCUMENTS
+from phantomdb.query.planning.field_types import MANY_DOCUMENTS
 from phantomdb.query.values import ANY
 from tests.support.graphql import data_of, graphql_database
 
@@ -252,7 +252,7 @@ def test_typed_and_untyped_field_reads_give_the_same_answers(monkeypatch: pytest
         second = data_of(db, page, {"after": first["pageInfo"]["endCursor"]})["thingConnection"]
         assert first["nodes"] + second["nodes"] == [{"_id": "30"}, {"_id": "39"}]
     assert typed != odd
-    monkeypatch.setattr(compiler, "column_type", lambda _: ANY)
+    monkeypatch.setattr(compiler, "read_type", lambda _: ANY)
     with graphql_database("") as db:
         things(db)
         assert typed == answers(db)

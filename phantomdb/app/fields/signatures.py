@@ -1,23 +1,26 @@
-"""From the signature of a function to its field. Only an App imports this module, which loads pydantic."""
+"""From the signature of a function to its field."""
 
 from __future__ import annotations
 
 import inspect
+from collections.abc import Iterable
 from enum import Enum
 
 from graphql import GRAPHQL_MAX_INT, GraphQLError, Undefined, coerce_input_value
 from pydantic.fields import FieldInfo
 
-from phantomdb.frontends.graphql.fields.resolvers import ROOTS, Function, Resolver
+from phantomdb.app.fields.annotations import Annotations, add_member
+from phantomdb.frontends.graphql.fields.resolvers import ROOTS, Caller, Function, Resolver
 from phantomdb.frontends.graphql.python import types
-from phantomdb.frontends.graphql.python.annotations import Annotations, add_member
 from phantomdb.frontends.graphql.python.inputs import Argument, Column
 from phantomdb.frontends.graphql.schema.names import field_name
 from phantomdb.frontends.graphql.schema.scalars import output_type
 from phantomdb.query.errors import InvalidDefinition
-from phantomdb.query.python_functions.context import Context
-from phantomdb.query.python_functions.results import Unfit, is_lazy
+from phantomdb.query.python_functions.context import Context, call_with_context
+from phantomdb.query.python_functions.results import Unfit, is_lazy, require_finished
 from phantomdb.query.python_functions.validation import Validator, field_of, hints_of
+from phantomdb.query.roles import OWNER, AnyRole, Role, role_named
+from phantomdb.query.sessions.session import Session
 
 
 def resolver(owner: str, function: Function, roles: frozenset[str] | None, table: str) -> Resolver:
@@ -50,7 +53,8 @@ def resolver(owner: str, function: Function, roles: frozenset[str] | None, table
         plain = types.plain_class(validator)
         arguments[key] = Argument(member, validator, _shown_default(member.type, validator), fills_default, plain)
     result = annotations.result(hints.get("return"), f"{name}: return", may_be_unfinished=is_lazy(function))
-    return Resolver(owner, table, function, tuple(columns), arguments, result, context, roles)
+    call = _caller(function, context, may_write=owner == "Mutation")
+    return Resolver(owner, table, function, tuple(columns), arguments, result, call, context is not None, roles)
 
 
 def _name_of(function: object) -> str:
@@ -81,3 +85,34 @@ def _shown_default(type_: types.PythonType, validator: Validator) -> object:
         return default if value is not Undefined and validator.valid(value) == value else None
     except (Unfit, GraphQLError):
         return None
+
+
+def role_names(roles: AnyRole | Iterable[AnyRole]) -> frozenset[str]:
+    """The names of one role or several. Raises InvalidArgument for anything else."""
+    several = roles if isinstance(roles, Iterable) and not isinstance(roles, str) else [roles]
+    return frozenset(str(Role.ADMIN if role == OWNER else role_named(role)) for role in several)
+
+
+def _caller(function: Function, context: tuple[str, int | None] | None, *, may_write: bool) -> Caller:
+    """`context`: the name of that parameter, and its position if it stands among the columns."""
+
+    def call(_session: Session | None, values: list[object], keywords: dict[str, object]) -> object:
+        require_finished(returned := function(*values, **keywords), function.__name__)
+        return returned
+
+    if context is None:
+        return call
+    name, position = context
+
+    def call_in_transaction(session: Session | None, values: list[object], keywords: dict[str, object]) -> object:
+        def with_context(given: Context) -> object:
+            if position is None:
+                keywords[name] = given
+                return function(*values, **keywords)
+            return function(*values[:position], given, *values[position:], **keywords)
+
+        assert session is not None
+        require_finished(returned := call_with_context(session, with_context, may_write=may_write), function.__name__)
+        return returned
+
+    return call_in_transaction

@@ -1,5 +1,5 @@
-"""The GraphQL types of the fields of collections. They must not change with every document that somebody stores: a
-valid request would then be refused for everybody.
+"""Stable types for the fields of collections, for a frontend with a schema, such as GraphQL. They must not change with
+every document that somebody stores: a valid request would then be refused for everybody.
 
     30 documents with a whole number at age         age: BigInt
     one more with "forty" there                     age: BigInt, and for this one null with an error; `_doc` has it

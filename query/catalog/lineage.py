@@ -16,7 +16,6 @@ from typing import NamedTuple
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Place, Table, View
 from phantomdb.query.catalog.references import Relation as Reference
-from phantomdb.query.catalog.references import is_unique
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.conditions import conjuncts
@@ -24,7 +23,8 @@ from phantomdb.query.plans.rewrite import outputs, walk
 
 
 class End(NamedTuple):
-    """Columns of a table or view, as Attribute.column names them. `is_unique`: no two rows have the same values."""
+    """Columns of a table by their ids, or of a view by their positions from 0. `is_unique`: no two rows have the same
+    values."""
 
     relation: int
     columns: tuple[int, ...]
@@ -54,7 +54,7 @@ def references_of_views(
     def ends(table: Table, places: Sequence[Place]) -> list[End]:
         columns = tuple([place.column for place in places])
         return [
-            End(table.id, columns, is_unique(table, places)),
+            End(table.id, columns, table.is_unique_in(places)),
             *(end for view in by_table.get(table.id, ()) for end in view.ends(table.id, columns)),
         ]
 
@@ -120,8 +120,7 @@ class _ViewColumns:
         """Whether it is certain that no two rows of the node have the same values in these outputs."""
         match node:
             case plan.Scan():
-                return is_unique(
-                    self._catalog.table(node.table),
+                return self._catalog.table(node.table).is_unique_in(
                     [Place(item.stored) for item in node.columns if item.column.id in columns],
                 )
             case plan.Project():
@@ -161,8 +160,8 @@ class _ViewColumns:
 
         def follows(key: plan.Column) -> bool:
             origin = self._origin(key.id)
-            return origin is not None and is_unique(
-                self._catalog.table(origin.table), [Place(one.column) for one in origins if one.scan == origin.scan]
+            return origin is not None and self._catalog.table(origin.table).is_unique_in(
+                [Place(one.column) for one in origins if one.scan == origin.scan]
             )
 
         return all(isinstance(key, plan.Column) and (key.id in columns or follows(key)) for key in keys)

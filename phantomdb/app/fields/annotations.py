@@ -39,6 +39,7 @@ from phantomdb.frontends.graphql.schema.names import field_name, type_name
 from phantomdb.query import values as v
 from phantomdb.query.errors import InvalidDefinition
 from phantomdb.query.python_functions.annotations import type_named
+from phantomdb.query.python_functions.results import as_timedeltas
 from phantomdb.query.python_functions.special_types import plain_annotation
 from phantomdb.query.python_functions.unset import UNSET, Unset
 from phantomdb.query.python_functions.validation import (
@@ -91,6 +92,11 @@ def _bounds_of(type_: Type) -> Validator | None:
     if bounds is None:
         return None
     return Validator(field_of(bounds if type_.element is None else list[bounds | None]), str(type_))
+
+
+class _Timedelta(Scalar):
+    def read(self, value: object) -> object:
+        return as_timedeltas(value)
 
 
 class Annotations:
@@ -147,7 +153,7 @@ class Annotations:
         if origin is Mapping:
             raise InvalidDefinition(f'{where}: a row names its table, as in Annotated[Row, "issue"]; JSON is a dict')
         if (type_ := next((type_ for class_, type_ in _SCALARS if class_ is (origin or hint)), None)) is not None:
-            scalar = Scalar(type_, _bounds_of(type_), is_timedelta=hint is datetime.timedelta)
+            scalar = (_Timedelta if hint is datetime.timedelta else Scalar)(type_, _bounds_of(type_))
             return Nullable(scalar) if hint in _ANY else scalar
         if (plain := plain_annotation(hint)) is not None:
             return self.type_of(plain, where, is_input=is_input)
@@ -164,7 +170,7 @@ class Annotations:
         type_, named = self.type_of(hint, where, is_input=is_input), next(filter(None, map(type_named, texts)), None)
         if named is None:
             return type_
-        scalar = Scalar(named, _bounds_of(named), is_timedelta=hint is datetime.timedelta)
+        scalar = (_Timedelta if hint is datetime.timedelta else Scalar)(named, _bounds_of(named))
         return Nullable(scalar) if type_.is_nullable else scalar
 
     def _literal(self, hint: object, allowed: Sequence[object], where: str, is_input: bool) -> PythonType:
