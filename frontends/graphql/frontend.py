@@ -53,8 +53,8 @@ from phantomdb.query.errors import (
 )
 from phantomdb.query.live.calls import LiveCall
 from phantomdb.query.live.queries import BoundQuery, LiveResult
-from phantomdb.query.planning.brevity import AT_ONCE_ERRORS
 from phantomdb.query.plugins.responses import error_of
+from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 from phantomdb.query.prepared.inline_queries import read_inline, sampled_counter
 from phantomdb.query.python_functions.context import run_until_committed
 from phantomdb.query.python_functions.explaining import ExplainingContext, Plans

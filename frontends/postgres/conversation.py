@@ -16,7 +16,7 @@ from phantomdb.frontends.postgres.output import Output
 from phantomdb.frontends.postgres.recovery import in_place_of_completion, last_error, recover
 from phantomdb.frontends.sql.statements import NotLearned
 from phantomdb.query.errors import StatementCancelled
-from phantomdb.query.planning.brevity import AT_ONCE_ERRORS
+from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 
 if TYPE_CHECKING:
     from phantomdb.query.plugins.interfaces import Host

@@ -21,7 +21,7 @@ from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.frontends.sql._ext.shapes import Shape
 from phantomdb.frontends.sql.statements import PreparedStatement, Shortcut, Statement, Statements
 from phantomdb.query._ext.prepared.statements import RunCounter
-from phantomdb.query.planning.brevity import AT_ONCE_ERRORS
+from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 from phantomdb.query.result import Result
 from phantomdb.query.support.bounded import Bounded
 

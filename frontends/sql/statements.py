@@ -49,7 +49,7 @@ from phantomdb.query.errors import (
 )
 from phantomdb.query.prepared.control import TAGS as CONTROL_TAGS
 from phantomdb.query.prepared.control import Control
-from phantomdb.query.prepared.parameters import FALLBACK_ERRORS
+from phantomdb.query.prepared.fallbacks import FALLBACK_ERRORS
 from phantomdb.query.prepared.statements import Prepared
 from phantomdb.query.result import Result
 from phantomdb.query.state.notices import warning

@@ -3,9 +3,9 @@
     Session --- Backend --- the Statement that runs     backends.py
                    |            '--> when it ends: statistics, log, trace     history.py, texts.py, traces.py
                 Backends, one for each database
-                   '--> a Report of this node, joined with those of the others     reports.py, messages.py
-                            '--> pg_stat_activity, pg_locks, pg_stat_statements, signals     views.py
 
 A fast statement makes no Statement: when it has ended, compiled code adds to its statistics
 (query/_ext/state/statement_statistics.pyx).
+
+It imports the parts of a session's state, and notifications. monitoring/ shows what it has collected.
 """

@@ -15,9 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.query._ext.rows.arrow.writer import ArrowColumn, python_values
 from phantomdb.query.arrow import values as arrow_values
-from phantomdb.query.arrow.values import read_document
+from phantomdb.query.arrow.values import digits_of, read_document
 from phantomdb.query.errors import NumericTooWide
-from phantomdb.query.executors.vector.lowering.literals import digits_of
 from phantomdb.query.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.query.values import JSON_TEXT, Kind, Type
 from phantomdb.query.values.json import write_json

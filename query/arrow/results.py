@@ -13,7 +13,7 @@ from msgspec import DecodeError, msgpack
 
 from phantomdb.core.errors import CorruptionError
 from phantomdb.query._ext.wire.field_writer import Columns
-from phantomdb.query.arrow import columns as values
+from phantomdb.query.arrow.columns import as_stored, for_users, is_open, to_python, user_type
 from phantomdb.query.memory.portions import PORTION_BYTES
 from phantomdb.query.values import INT, Type
 
@@ -45,7 +45,7 @@ class ArrowRows:
         import pyarrow as pa
 
         return pa.RecordBatch.from_arrays(
-            [values.for_users(column, type_) for column, type_ in zip(batch.columns, self.types, strict=False)],
+            [for_users(column, type_) for column, type_ in zip(batch.columns, self.types, strict=False)],
             schema=self._user_schema(),
         )
 
@@ -55,7 +55,7 @@ class ArrowRows:
         assert self._schema is not None
         return pa.schema(
             [
-                field if values.is_open(type_) else field.with_type(values.user_type(type_))
+                field if is_open(type_) else field.with_type(user_type(type_))
                 for field, type_ in zip(self._schema, self.types, strict=False)
             ]
         )
@@ -63,7 +63,7 @@ class ArrowRows:
     def _rows_of(self, batch: pa.RecordBatch) -> list[Row]:
         if not self.types:
             return [()] * batch.num_rows
-        columns = [values.to_python(*column) for column in self._typed(batch)]
+        columns = [to_python(*column) for column in self._typed(batch)]
         return list(zip(*columns, strict=True))
 
     def _typed(self, batch: pa.RecordBatch) -> list[tuple[pa.Array, Type, pa.Array | None]]:
@@ -78,7 +78,7 @@ class ArrowRows:
             for start in range(0, batch.num_rows, count):
                 part = batch.slice(start, count)
                 typed = self._typed(part) if self.types else ()
-                columns = [values.as_stored(*column) or values.to_python(*column) for column in typed]
+                columns = [as_stored(*column) or to_python(*column) for column in typed]
                 yield Columns(columns, part.num_rows)
 
     def _streams(self, batches: Iterable[pa.RecordBatch], size: int) -> Iterator[bytes]:
@@ -96,7 +96,7 @@ class ArrowRows:
     def _for_sending(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         if not self.varying:
             return batch
-        scales = msgpack.encode([values.to_python(column, INT) for column in batch.columns[len(self.types) :]])
+        scales = msgpack.encode([to_python(column, INT) for column in batch.columns[len(self.types) :]])
         about = {_VARYING: ",".join(map(str, self.varying)), _SCALES: scales}
         return batch.select(range(len(self.types))).replace_schema_metadata(about)
 

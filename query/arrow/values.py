@@ -220,6 +220,18 @@ def _rescaled(type_: Type) -> Convert:
     return rescale
 
 
+def digits_of(value: Decimal) -> tuple[int, int]:
+    """(precision, scale) that hold a decimal without loss. Raises NumericTooWide if none does."""
+    _, digits, exponent = value.as_tuple()
+    if not isinstance(exponent, int):
+        raise NumericTooWide(f"{value} is not supported by this query; numeric values must be finite")
+    scale = max(-exponent, 0)
+    precision = max(len(digits) + max(exponent, 0), scale, 1)
+    if precision > DECIMAL_DIGITS_MAX:
+        raise NumericTooWide(f"a numeric value of {precision} digits; this query takes {DECIMAL_DIGITS_MAX}")
+    return precision, scale
+
+
 def exact_decimal(scale: int) -> Convert:
     """Rescales to `scale` digits after the point, of 38 in all. Raises NumericTooWide if the value needs more."""
     whole = DECIMAL_DIGITS_MAX - scale

@@ -42,23 +42,23 @@ if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.changes.instead import ViewChange
     from phantomdb.query.changes.merges import RowMerge
-    from phantomdb.query.engine import QueryEngine
     from phantomdb.query.tables.row_triggers import Event
+    from phantomdb.query.tables.rows import TableStore
 
 _NO_RECORD = plan.Literal(BYTES, None)
 
 
 def compile_change(
-    statement: plan.Change, engine: QueryEngine, catalog: Catalog, *, reads_records: bool, of_with: int = 0
+    statement: plan.Change, tables: TableStore, catalog: Catalog, *, reads_records: bool, of_with: int = 0
 ) -> ChangeProgram:
     """Compiles a change to a program. `reads_records`: its query may return stored records, which only the row executor
     can. `of_with`: the traits of the WITH queries around it. Raises WrongObjectType and FeatureNotSupported."""
     if isinstance(view := catalog.get(statement.table), View) and not isinstance(statement, plan.Merge):
-        return _Compiler(statement, engine, catalog, of_with).of_view(statement, view)
+        return _Compiler(statement, tables, catalog, of_with).of_view(statement, view)
     statement = with_early_calls(statement, catalog)
     if traits_of(statement) & EFFECTS:
         statement = effects.in_order_of_calls(statement, catalog.table(statement.table))
-    compiler = _Compiler(statement, engine, catalog, of_with)
+    compiler = _Compiler(statement, tables, catalog, of_with)
     match statement:
         case plan.Insert():
             return compiler.insert(statement)
@@ -70,13 +70,13 @@ def compile_change(
 class _Compiler:
     """Compiles one statement."""
 
-    def __init__(self, statement: plan.Change, engine: QueryEngine, catalog: Catalog, of_with: int) -> None:
-        self.statement, self.numbers = statement, engine.tables.sequences
+    def __init__(self, statement: plan.Change, tables: TableStore, catalog: Catalog, of_with: int) -> None:
+        self.statement, self.numbers = statement, tables.sequences
         self.catalog = catalog
         if isinstance(view := catalog.get(statement.table), View):
             self.positions = {number + 1: number for number in range(len(view.column_names))}
         else:
-            self.rules = rules_of(engine.tables.layouts, catalog, statement.table)
+            self.rules = rules_of(tables.layouts, catalog, statement.table)
             if not isinstance(statement, plan.Merge) and statement.is_of_partition and self.rules.table.triggers:
                 self.rules = self.rules.of_partition
             require_changeable(self.rules.table)

@@ -17,14 +17,13 @@ from phantomdb.core.storage.locks import Mode, RowMode
 from phantomdb.core.storage.sharding.messages import KeyState
 from phantomdb.query import context
 from phantomdb.query.catalog.keys import ROWS_PREFIX
-from phantomdb.query.changes.locking import RowLocker
+from phantomdb.query.changes.locking import LockingSession, RowLocker
 from phantomdb.query.plans import plan
 from phantomdb.query.tables.rows import RowTransaction, locks_entries, row_locks
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.locks.holder import RowLock
     from phantomdb.core.storage.sharding.routing import Routing
-    from phantomdb.query.execution.session_state import SessionState
 
 Batch = Sequence[Sequence[Any]]
 FEWEST_ROWS = 3  # for fewer, the question costs more than it saves
@@ -57,7 +56,7 @@ class BatchLocker(RowLocker):
     def _is_for_all_groups(self, rows: RowTransaction) -> bool:
         return any(mode is RowMode.UPDATE and rows.has_sharded_children(lock.table) for lock, mode, *_ in self._tables)
 
-    def _until_refused(self, session: SessionState, rows: RowTransaction, batch: Batch) -> Iterator[bool]:
+    def _until_refused(self, session: LockingSession, rows: RowTransaction, batch: Batch) -> Iterator[bool]:
         """Yields what lock() returns for the first rows, up to a run that is no longer free."""
         transaction, routing = rows.transaction, rows.transaction.core.engine.routing
         assert routing is not None
@@ -88,7 +87,7 @@ class BatchLocker(RowLocker):
                 missing[at] += [one for one in locks if not holder.holds_row(*one)]
         return missing
 
-    def _take_run(self, session: SessionState, rows: RowTransaction, locks: Sequence[RowLock]) -> bool:
+    def _take_run(self, session: LockingSession, rows: RowTransaction, locks: Sequence[RowLock]) -> bool:
         holder = rows.transaction.holder
         new = [one for one in dict.fromkeys(locks) if not holder.holds_row(*one)]  # a join may give a row again
         if new and not holder.try_rows(new, in_all_groups=self._is_for_all_groups(rows)):

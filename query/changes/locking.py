@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.locks import Mode, RowMode, Target
@@ -18,11 +18,12 @@ from phantomdb.query import context
 from phantomdb.query.errors import LockNotAvailable, QueryError
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import walk
-from phantomdb.query.state.repetition import Repetition, StaleRows
+from phantomdb.query.state.repetition import Repeating, Repetition, StaleRows
 from phantomdb.query.tables.rows import RowTransaction, row_locks
 
 if TYPE_CHECKING:
-    from phantomdb.query.execution.session_state import SessionState
+    from phantomdb.query.state.identity import Identity
+    from phantomdb.query.state.transaction_state import TransactionState
     from phantomdb.query.tables.layout import TableLayout
 
 T = TypeVar("T")
@@ -31,12 +32,20 @@ MAX_RENEWALS = 20  # of a snapshot only because others have committed while rows
 PAUSE_S = 0.0005  # until the commit that has changed a row is visible
 
 
+class LockingSession(Repeating, Protocol):
+    """What a statement that locks rows needs of its session."""
+
+    identity: Identity
+    transaction_state: TransactionState
+    notices: list[str]
+
+
 def locked_tables(root: plan.Node) -> tuple[int, ...]:
     """The tables whose rows a plan may lock."""
     return tuple(dict.fromkeys(row.table for part in walk(root) if isinstance(part, plan.Lock) for row in part.rows))
 
 
-def begin(session: SessionState, rows: RowTransaction, tables: Sequence[int]) -> None:
+def begin(session: LockingSession, rows: RowTransaction, tables: Sequence[int]) -> None:
     """Locks the locked_tables() of a statement, whether or not it will find rows. Raises InsufficientPrivilege for a
     reader, ReadOnlyTransaction, and as RowTransaction.use_for_locking() does."""
     session.identity.require_writing("lock rows")
@@ -48,7 +57,7 @@ def begin(session: SessionState, rows: RowTransaction, tables: Sequence[int]) ->
             rows.use_for_locking(table)
 
 
-def run(session: SessionState, rows: RowTransaction, attempt: Callable[[], T], *, has_effects: bool) -> T:
+def run(session: LockingSession, rows: RowTransaction, attempt: Callable[[], T], *, has_effects: bool) -> T:
     """Runs a statement that locks rows. If its transaction has read nothing yet, the snapshot then includes what the
     previous holders have written. A statement that `has_effects` is repeated only after a wait or a changed row. Raises
     LockNotAvailable if NOWAIT meets a locked row; RetryableConflict after a wait that is too long, a deadlock, or if a
@@ -75,13 +84,13 @@ def run(session: SessionState, rows: RowTransaction, attempt: Callable[[], T], *
             _renew(session, rows)
 
 
-def run_once(session: SessionState, rows: RowTransaction, attempt: Callable[[], T]) -> T:
+def run_once(session: LockingSession, rows: RowTransaction, attempt: Callable[[], T]) -> T:
     """run(), except that a changed row fails the statement unless it is at "read committed"."""
     session.transaction_state.refresh(rows)
     return attempt()
 
 
-def _renew(session: SessionState, rows: RowTransaction) -> None:
+def _renew(session: LockingSession, rows: RowTransaction) -> None:
     """Moves the snapshot to now, and forgets what the dropped attempt has read."""
     context.current().check()
     rows.transaction.term.catch_up()
@@ -192,7 +201,7 @@ def _shares_with_neighbour(rows: RowTransaction, table: int, shared: RowLock, *,
 
 
 def _require_current(
-    session: SessionState, rows: RowTransaction, lock: plan.RowLock, parts: Sequence[RowLock], *, has_waited: bool
+    session: LockingSession, rows: RowTransaction, lock: plan.RowLock, parts: Sequence[RowLock], *, has_waited: bool
 ) -> None:
     """Ends or marks the attempt if the snapshot lacks what the row's previous holder has written."""
     transaction, repetition = rows.transaction, session.repetition

@@ -35,8 +35,8 @@ from phantomdb.query.tables.rows import HIDDEN, RowTransaction
 if TYPE_CHECKING:
     from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.indexes.keys import Row
-    from phantomdb.query.sessions.session import Session
 
 REVEALED_ROWS_MAX = 10_000  # that one commit shows or hides without changing them
 
@@ -48,7 +48,7 @@ class GuardedChanges(ChangeStream):
 
     def __init__(
         self,
-        session: Session,
+        session: SessionState,
         wanted: Collection[int] | None,
         since: int | None,
         timeout_s: float | None,
@@ -172,7 +172,7 @@ class GuardedChanges(ChangeStream):
 
 
 @contextmanager
-def _snapshot(session: Session, catalog: Catalog, timestamp: int) -> Iterator[RowTransaction]:
+def _snapshot(session: SessionState, catalog: Catalog, timestamp: int) -> Iterator[RowTransaction]:
     """Gives the rows as of `timestamp`, read with the definitions of `catalog`."""
     tables = session.engine.tables
     transaction = KeyTransaction(tables.store, 0, "snapshot", as_of=timestamp)
@@ -200,7 +200,7 @@ class _Commit:
     """Decides which changes of one commit the role sees."""
 
     def __init__(
-        self, session: Session, rights: Rights, catalog: Catalog, timestamp: int, snapshots: ExitStack
+        self, session: SessionState, rights: Rights, catalog: Catalog, timestamp: int, snapshots: ExitStack
     ) -> None:
         self._session, self._rights, self._catalog = session, rights, catalog
         self._timestamp, self._snapshots = timestamp, snapshots

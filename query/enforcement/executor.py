@@ -17,7 +17,7 @@ from phantomdb.query.plans.facts import changes_rows
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.changes.programs import ChangeProgram
-    from phantomdb.query.enforcement.guard import Guarded
+    from phantomdb.query.execution.guarded import Guarded
     from phantomdb.query.execution.queries import Profile
     from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.executors.rows.paused import LazyRows, Resume

@@ -12,11 +12,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import cached_property
 from itertools import count
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.query.access.calls import (
@@ -30,10 +28,10 @@ from phantomdb.query.access.writers import require_calls_of_temporary
 from phantomdb.query.catalog.dependencies import index_columns_of, parts
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Policy, StoredExpression, Table, View
 from phantomdb.query.catalog.views import shown_rows, view_below
-from phantomdb.query.enforcement.values import Lifter, Row, SessionValues, run_values
+from phantomdb.query.enforcement.values import Lifter, run_values
 from phantomdb.query.errors import InsufficientPrivilege, InvalidObjectDefinition
+from phantomdb.query.execution.guarded import Guarded, SessionValues
 from phantomdb.query.planning.barriers import barrier
-from phantomdb.query.planning.brevity import is_brief, is_brief_setting
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.conditions import branches, conjunction
 from phantomdb.query.plans.facts import DYNAMIC, MODIFIES, SUBQUERY, facts, traits_of
@@ -45,36 +43,10 @@ from phantomdb.query.values import BOOL, BYTES
 if TYPE_CHECKING:
     from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.execution.session_state import SessionState
 
 T = TypeVar("T")
 _common_tables = count(1 << 32)  # numbers above those that a binder assigns
 _CALLS_AND_LOCKS = frozenset[type[object]]({plan.Call, plan.TableFunction, plan.AggregateCall, plan.Lock})
-
-
-class Guarded(Struct, Generic[T], frozen=True, dict=True):
-    """A statement as it runs for one role. `used`: the relations and roles on whose definitions the result of the guard
-    depends. `lifted`: the expressions that `run_values` computes. `of_policies`: the relations that its policies
-    read."""
-
-    statement: T
-    used: frozenset[int]
-    session_values: SessionValues | None
-    run_values: Callable[[SessionState, Row], Row] | None
-    lifted: tuple[plan.Expression, ...]
-    of_policies: tuple[int, ...]
-
-    def parameters(self, session: SessionState, parameters: Sequence[object]) -> Sequence[Any]:
-        """Returns the parameters of the guarded statement, given those of the original one."""
-        if self.session_values is not None:
-            parameters = (*self.session_values.of(session), *parameters)
-        return parameters if self.run_values is None else self.run_values(session, tuple(parameters))
-
-    @cached_property
-    def has_brief_values(self) -> bool:
-        """Whether parameters() takes so little time that a server's loop may call it."""
-        settings = () if self.session_values is None else self.session_values.expressions
-        return all(map(is_brief_setting, (*settings, *self.lifted))) and all(map(is_brief, self.lifted))
 
 
 class _Reading(NamedTuple):

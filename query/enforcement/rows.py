@@ -17,7 +17,7 @@ from phantomdb.query.access.rights import Rights, rights_of
 from phantomdb.query.catalog.dependencies import index_columns_of
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.changes.policies import RowChecks, Verdicts
-from phantomdb.query.enforcement.guard import Guard, Guarded
+from phantomdb.query.enforcement.guard import Guard
 from phantomdb.query.errors import (
     CheckOptionViolation,
     ForeignKeyViolation,
@@ -25,6 +25,7 @@ from phantomdb.query.errors import (
     IntegrityViolation,
     QueryError,
 )
+from phantomdb.query.execution.guarded import Guarded
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import CONTEXT, SUBQUERY, facts
 from phantomdb.query.support.bounded import Bounded
@@ -75,10 +76,9 @@ class RowTest:
         if not self.needs_rows:
             return self._checks.failed(self.guarded.parameters(session, ()), None, *self._what, row)
         assert rows is not None
-        running: Any = session  # a Session, whose module imports this one
-        with running.context(rows):
+        with session.context(rows):
             return self._checks.failed(
-                self.guarded.parameters(session, ()), partial(running.query_unguarded, rows), *self._what, row, verdicts
+                self.guarded.parameters(session, ()), partial(session.query_unguarded, rows), *self._what, row, verdicts
             )
 
 

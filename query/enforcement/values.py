@@ -118,21 +118,6 @@ def _is_of_session(part: object) -> bool:
     return isinstance(part, plan.Literal | plan.Case | plan.Field)
 
 
-class SessionValues:
-    """Values that are computed once for a session's settings, and kept there."""
-
-    def __init__(self, expressions: Sequence[plan.Expression]) -> None:
-        self.expressions = tuple(expressions)
-        self._compiled = [over_row(expression) for expression in expressions]
-
-    def of(self, session: SessionState) -> Row:
-        values = session.identity.policy_values.get(self)
-        if values is None:
-            with context.use(session.context_without_rows()):
-                values = session.identity.policy_values[self] = tuple([evaluate(()) for evaluate in self._compiled])
-        return values
-
-
 def run_values(expressions: Sequence[plan.Expression]) -> Callable[[SessionState, Row], Row]:
     """The function that puts the values of `expressions` before the parameters that they are computed from."""
     compiled = [over_row(expression) for expression in expressions]

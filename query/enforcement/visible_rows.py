@@ -16,8 +16,9 @@ from typing import TYPE_CHECKING
 from phantomdb.core.errors import FeedLost
 from phantomdb.query.access.rights import rights_of
 from phantomdb.query.catalog.objects import Table, View
-from phantomdb.query.enforcement.guard import Guard, Guarded
+from phantomdb.query.enforcement.guard import Guard
 from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.execution.guarded import Guarded
 from phantomdb.query.feeds.hub import WatchedTable, Watcher
 from phantomdb.query.planning.dependencies import Dependency, dependencies_of, follows_clock
 from phantomdb.query.planning.function_inputs import named_by_functions
@@ -28,7 +29,7 @@ from phantomdb.query.values import BIGINT, BYTES
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.tables.changes import RowChange
     from phantomdb.query.tables.rows import RowTransaction
 
@@ -39,7 +40,7 @@ class VisibleRows:
     """The rows of one table that the policies of one catalog show. `rules` is equal for two catalogs that show the same
     rows. `inputs`: the tables that the policies may read. `watcher` is the feed. Raises the errors of Guard."""
 
-    def __init__(self, session: Session, catalog: Catalog, table: Table, watcher: Watcher) -> None:
+    def __init__(self, session: SessionState, catalog: Catalog, table: Table, watcher: Watcher) -> None:
         self.catalog, self.table, self._session = catalog, table, session
         self._rights = rights = rights_of(catalog, session.identity.role)
         self._watched: dict[int, WatchedTable] = {}

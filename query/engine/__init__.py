@@ -1,7 +1,9 @@
 """What all sessions of one database share to run statements: catalogs, sequences, layouts, upkeep,
 subscriptions, column copies, DuckDB.
 
-    Database --- QueryEngine --< Session (session.py) --- at most one transaction at a time
+    Database --- QueryEngine --< Session (sessions/) --- at most one transaction at a time
+
+It imports the executors, feeds and what is below those, each when it is first used, and no session.
 """
 
 from __future__ import annotations

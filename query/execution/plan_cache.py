@@ -48,8 +48,8 @@ from phantomdb.query.support.bounded import Bounded
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.query.changes.programs import ChangeProgram
-    from phantomdb.query.enforcement.guard import Guarded
     from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.execution.guarded import Guarded
     from phantomdb.query.executors.rows.executor import RowPlan
     from phantomdb.query.fragments.asking import DistributedQuery
     from phantomdb.query.planning.confinement import Confinement
@@ -423,13 +423,13 @@ class PreparedQueries(SharedCache):
             traits = traits_of(statement)
             change = _with_indexes(statement, catalog) if traits & SCORES else statement
             reads_records = not is_for_vector and not traits & BATCHES
-            program = compile_change(change, self.engine, catalog, reads_records=reads_records)
+            program = compile_change(change, self.engine.tables, catalog, reads_records=reads_records)
             if (
                 program.query is not None
                 and facts(program.query.plan).traits & RECORD
                 and (self.of(program.query, catalog).row_plan() is None)
             ):
-                program = compile_change(change, self.engine, catalog, reads_records=False)
+                program = compile_change(change, self.engine.tables, catalog, reads_records=False)
             cached = catalog, program
             self._store(statement, kind, cached)
         return cached[1]

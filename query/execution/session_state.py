@@ -1,4 +1,4 @@
-"""The state of a session that statements use. It has four parts, each in a file of its own:
+"""The state of a session that statements use. It has four parts, each in a file of query/state/:
 
     session.settings             what SET changes                              settings.py
     session.identity             the user, the role and their rights           identity.py
@@ -11,10 +11,11 @@ temporary objects, cursors and advisory locks.
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from msgspec.structs import replace
 
@@ -56,12 +57,15 @@ if TYPE_CHECKING:
     from phantomdb.query.catalog.work import PutOff
     from phantomdb.query.engine import QueryEngine
     from phantomdb.query.planning.known_fields import KnownFields
+    from phantomdb.query.plans import plan
+    from phantomdb.query.result import Row
     from phantomdb.query.state.pipelining import Pipeline
     from phantomdb.query.state.repetition import Repetition
     from phantomdb.query.state.transaction_state import Cursor
     from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.query.tables.row_triggers import Routines
 
+T = TypeVar("T")
 NAMED_SEQUENCES = 64  # that a session finds again without the catalog
 
 
@@ -86,7 +90,7 @@ class OpenDatabase(Protocol):
 
 
 class SessionState(SessionFields):
-    """What a statement may ask of its session, and change in it. Session (session.py) adds running statements."""
+    """What a statement may ask of its session, and change in it. Session (query/sessions/) adds running statements."""
 
     # The client expects conflicts where PostgreSQL reports them: a statement fails if the commit is sure to, and one
     # that calls functions with effects fails instead of running again.
@@ -139,6 +143,17 @@ class SessionState(SessionFields):
         """The id of its database; 0 if this process has seen none of that name. It reads nothing, so it cannot fail."""
         database = self._tables.catalogs.last_seen.database(self.name)
         return 0 if database is None else database.id
+
+    # ---------------------------------------------------------- what Session provides, for the queries of policies
+
+    @abstractmethod
+    def run_statement(self, function: Callable[[RowTransaction], T], *, writes: bool = True) -> T: ...
+
+    @abstractmethod
+    def context(self, rows: RowTransaction) -> AbstractContextManager[None]: ...
+
+    @abstractmethod
+    def query_unguarded(self, rows: RowTransaction, query: plan.Query, parameters: Sequence[object]) -> list[Row]: ...
 
     # ---------------------------------------------------------------- settings and identity
 

@@ -117,7 +117,7 @@ def _requests(
     if (sent := portable(plan.Modify(statement), rows.is_sharded, lambda _table: None)) is None:
         return None
     assert isinstance(sent.node, plan.Modify)
-    program = compile_change(sent.node.change, engine, catalog, reads_records=True)
+    program = compile_change(sent.node.change, engine.tables, catalog, reads_records=True)
     if program.query is None or not program.is_streamed:
         return None
     if not all(map(needs_no_session, (*program.expressions, *program.reach.expressions))):
@@ -173,7 +173,7 @@ def answer_change(root: QueryEngine, group: int, snapshot: int, request: Change,
         if _version_of(rows) != request.catalog_version or not isinstance(statement, plan.Change):
             raise Declined
         rows.now = request.source.session.now
-        program = compile_change(statement, root, rows.catalog, reads_records=True)
+        program = compile_change(statement, root.tables, rows.catalog, reads_records=True)
         done_so_far = partial(Delegate, routing, transaction.core, group)
         row_count, reads = source(partial(_write, program, rows, done_so_far))
         if not (done := done_so_far()).keeps_to_group():

@@ -1,1 +1,1 @@
-"""Subscriptions: the hub that follows commits, and the queries that it keeps up to date."""
+"""Live queries: results that are kept up to date with the commits that feeds/ follows. It imports sessions."""

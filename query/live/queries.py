@@ -42,7 +42,7 @@ from phantomdb.query.values import BYTES, Kind, Type
 from phantomdb.query.values.outputs import Form, RowConverter
 
 if TYPE_CHECKING:
-    from phantomdb.query.enforcement.guard import Guarded
+    from phantomdb.query.execution.guarded import Guarded
     from phantomdb.query.feeds.hub import ChangeHub
     from phantomdb.query.planning.dependencies import Dependencies, Dependency
     from phantomdb.query.planning.links import Read

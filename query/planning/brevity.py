@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from phantomdb.core.storage.sharding.router import NotNow
 from phantomdb.query.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
 from phantomdb.query.functions.registry import Volatility
 from phantomdb.query.planning.access import choose
@@ -18,7 +17,6 @@ from phantomdb.query.plans import plan
 from phantomdb.query.plans.conditions import conjuncts
 from phantomdb.query.plans.facts import ROUTINE, facts
 from phantomdb.query.plans.rewrite import parts_among, walk
-from phantomdb.query.prepared.parameters import FALLBACK_ERRORS
 from phantomdb.query.values import JSON_TEXT, Kind, Type
 
 if TYPE_CHECKING:
@@ -105,9 +103,6 @@ _SHORT = _OF_FIXED_SIZE | {Kind.DECIMAL, Kind.NULL}
 ROWS_MAX = 1000  # that may be read while others wait: under a millisecond
 STEPS_MAX = 200_000  # rows times the parts of a plan, so that a long condition sees fewer rows
 AGGREGATE_GROWTH, GROWTH_LIMIT = 10, 1000  # two nested aggregates, with a few objects around them
-
-# After these a server's loop leaves the call to a thread, which may wait for the disk or another node.
-AT_ONCE_ERRORS = (*FALLBACK_ERRORS, NotNow, MemoryError, RecursionError)
 
 
 def is_brief(node: plan.Node | plan.Expression, catalog: Catalog | None = None, *, is_in_session: bool = False) -> bool:

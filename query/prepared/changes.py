@@ -79,7 +79,7 @@ def _prepare_plan(result: Prepared, query: plan.Query, queries: PreparedQueries)
     engine, catalog, prepared = queries.engine, result.catalog, queries.of(query, result.catalog)
     root = prepared.query.plan
     changes = [part.change for part in walk(root) if isinstance(part, plan.Modify)]
-    programs = [compile_change(change, engine, catalog, reads_records=True) for change in changes]
+    programs = [compile_change(change, engine.tables, catalog, reads_records=True) for change in changes]
     writers = [program.change for program in programs if isinstance(program.change, RowChange)]
     stored = [expression for program in programs for expression in program.reach.expressions]
     if len(writers) < len(programs) or any(map(_has_work_for_session, programs)) or any(map(needs_session, stored)):

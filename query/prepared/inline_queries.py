@@ -13,7 +13,8 @@ from phantomdb.core._ext.support.work_limit import require_thread
 from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query.activity.history import TEXT_MAX
 from phantomdb.query.activity.texts import normalized
-from phantomdb.query.planning.brevity import AT_ONCE_ERRORS, brief_rows
+from phantomdb.query.planning.brevity import brief_rows
+from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 from phantomdb.query.prepared.plans import prepare
 from phantomdb.query.prepared.statements import Prepared
 

@@ -14,25 +14,18 @@ from typing import Any
 
 from phantomdb.core._ext.codec.document import encode
 from phantomdb.core._ext.codec.objects import classes_of
-from phantomdb.core._ext.support.giving_up import GiveUp
-from phantomdb.core.errors import PhantomError
 from phantomdb.query._ext.rows.row_expressions import ParameterTypes
-from phantomdb.query._ext.rows.row_operators import TooManyRows
-from phantomdb.query._ext.values.field_path import FieldMismatch
 from phantomdb.query.functions.properties import COMPARISONS
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import type_of_value
 from phantomdb.query.plans.facts import ELSEWHERE, PARAMETER, traits_of
 from phantomdb.query.plans.rewrite import parts_among, walk
+from phantomdb.query.prepared.fallbacks import FALLBACK_ERRORS
 from phantomdb.query.values import BIGINT, DOUBLE, INT, TEXT, Kind, Type, array, class_of
 from phantomdb.query.values.parameters import bound_value, own_value
 
 Taker = Callable[[object], object]  # a parameter -> its value in the plan; None: it has another type
 Rule = tuple[type | None, bool, int, bool | None, Taker | None]  # see ParameterTypes
-
-# After these the session runs the call, and raises the error in its final form if there is one. Python's own classes
-# among them come from values alone: a number out of range, half a surrogate pair.
-FALLBACK_ERRORS = (GiveUp, PhantomError, FieldMismatch, TooManyRows, ArithmeticError, UnicodeEncodeError)
 
 _TOLD_BY_CLASS = frozenset(
     {

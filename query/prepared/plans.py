@@ -14,14 +14,15 @@ from phantomdb.query.errors import QueryError
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import CONTEXT, MODIFIES, ROUTINE, VOLATILE, facts, only_reads
 from phantomdb.query.plans.rewrite import walk
+from phantomdb.query.prepared.fallbacks import FALLBACK_ERRORS
 from phantomdb.query.prepared.needs import needs_session
-from phantomdb.query.prepared.parameters import FALLBACK_ERRORS, exactly, fitting, parameter_count
+from phantomdb.query.prepared.parameters import exactly, fitting, parameter_count
 from phantomdb.query.prepared.statements import Parameters, Prepared, add_relations, direct_run
 from phantomdb.query.result import Result
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.enforcement.guard import Guarded
+    from phantomdb.query.execution.guarded import Guarded
     from phantomdb.query.execution.plan_cache import PreparedQueries
     from phantomdb.query.sessions.session import Session
 

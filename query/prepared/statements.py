@@ -35,7 +35,8 @@ from phantomdb.query.errors import (
 )
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import ELSEWHERE, MODIFIES, traits_of
-from phantomdb.query.prepared.parameters import FALLBACK_ERRORS, exactly
+from phantomdb.query.prepared.fallbacks import FALLBACK_ERRORS
+from phantomdb.query.prepared.parameters import exactly
 from phantomdb.query.result import Result
 from phantomdb.query.sessions.services import SessionSequences
 from phantomdb.query.sessions.session import Session, StalePlan
@@ -47,7 +48,7 @@ if TYPE_CHECKING:
     from phantomdb.query.access.effects import Effects
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.changes.programs import ChangeProgram
-    from phantomdb.query.enforcement.guard import Guarded
+    from phantomdb.query.execution.guarded import Guarded
     from phantomdb.query.support.shortcuts import Reason
     from phantomdb.query.tables.rows import RowTransaction
     from phantomdb.query.values import Type

@@ -55,7 +55,7 @@ from phantomdb.query.support.nesting import with_free_stack
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.work import Change, PutOff
-    from phantomdb.query.enforcement.guard import Guarded
+    from phantomdb.query.execution.guarded import Guarded
     from phantomdb.query.executors.rows.paused import LazyRows
     from phantomdb.query.feeds.hub import ChangeStream
     from phantomdb.query.planning.slices import Part
@@ -824,12 +824,6 @@ class Session(SessionState):
             return self.executor.insert_rows(statement, rows, parameters)
 
         return self.run_statement(work, target=statement)
-
-    def consumers(self, rows: RowTransaction) -> Iterable[Mapping[str, object]]:
-        """The rows of pg_consumers."""
-        from phantomdb.query.consumers.positions import listed
-
-        return listed(self, rows)
 
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
         """What its role may see of "sessions", "locks", "statements", "traffic", "tls", "memory" or "counts"."""

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pyarrow as pa
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.query.arrow import columns as values
+from phantomdb.query.arrow.columns import arrow_type, is_open, user_type
 from phantomdb.query.errors import NumericTooWide
 from phantomdb.query.values import Kind, Type
 
@@ -30,11 +30,11 @@ def schema_of(names: Sequence[str], types: Sequence[Type]) -> pa.Schema:
 
 
 def _arrow_type(type_: Type) -> pa.DataType:
-    if not values.is_open(type_):
-        return values.user_type(type_)
+    if not is_open(type_):
+        return user_type(type_)
     if type_.element is not None:
         return pa.list_(_arrow_type(type_.element))
-    return OPEN_NUMERIC if type_.kind is Kind.DECIMAL else values.arrow_type(type_)
+    return OPEN_NUMERIC if type_.kind is Kind.DECIMAL else arrow_type(type_)
 
 
 def batches_of(rows: RowStream, schema: pa.Schema) -> Iterator[pa.RecordBatch]:

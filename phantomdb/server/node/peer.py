@@ -18,7 +18,7 @@ from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Failure, Message, Wire
 from phantomdb.protocol.errors import NotSendable, described
 from phantomdb.protocol.values import codec, packed, unpacked
-from phantomdb.query.planning.brevity import AT_ONCE_ERRORS
+from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 from phantomdb.server.admission.client import Client
 from phantomdb.server.node import gate, unreadable
 from phantomdb.server.node.call_jobs import job_for

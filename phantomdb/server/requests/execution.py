@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, TypeVar
 from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
 from phantomdb.core.support.stopping import thread
 from phantomdb.query import context
-from phantomdb.query.planning.brevity import AT_ONCE_ERRORS
+from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 from phantomdb.query.state.pipelining import Pipeline
 from phantomdb.query.support.budgets import run_within
 from phantomdb.query.support.cancellation import Cancellation

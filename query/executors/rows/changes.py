@@ -56,7 +56,7 @@ def root(preparer: Preparer, physical: PhysicalNode, columns: Sequence[plan.Colu
 def modify(preparer: Preparer, node: plan.Modify) -> PhysicalNode:
     change, columns = node.change, outputs(node)
     of_with = preparer.effects_of_with if facts(node).traits & COMMON else 0
-    program = compile_change(change, preparer.engine, preparer.catalog, reads_records=True, of_with=of_with)
+    program = compile_change(change, preparer.engine.tables, preparer.catalog, reads_records=True, of_with=of_with)
     source = None if program.query is None else preparer.nested(program.query, is_repeated=False)
     subplans = [preparer.nested(subquery.query, is_repeated=bool(subquery.outer)) for subquery in program.subqueries]
     catalog, statistics = preparer.catalog, preparer.engine.statistics

@@ -76,7 +76,7 @@ from phantomdb.query.plans.rewrite import outermost, parts_among, walk
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.executors.host import Host
     from phantomdb.query.planning.statistics import PlannerStatistics
     from phantomdb.query.planning.variants import Deciding
 
@@ -166,7 +166,7 @@ class RowPlan(PlanRun):
 def prepare(
     query: plan.Query,
     catalog: Catalog,
-    engine: QueryEngine,
+    engine: Host,
     core: TransactionCore | None = None,
     *,
     is_forced: bool = False,
@@ -273,7 +273,7 @@ def most_cost(tables: Iterable[PlannerStatistics]) -> float:
     return MOST_COST * max(1, len(row_counts)) + TABLE_SHARE * sum(row_counts)
 
 
-def prepare_first_rows(query: plan.Query, catalog: Catalog, engine: QueryEngine, row_count: int) -> RowPlan | None:
+def prepare_first_rows(query: plan.Query, catalog: Catalog, engine: Host, row_count: int) -> RowPlan | None:
     """A plan for a run that pauses (paused.py). None: its first rows would not come soon, or each row cost too much."""
     preparer = _Preparer(catalog, engine, query, is_forced=True)
     try:
@@ -331,7 +331,7 @@ def _scans_after_calls(node: plan.Node) -> bool:
 class _Preparer:
     """Prepares one query: the Preparer of parts.py."""
 
-    def __init__(self, catalog: Catalog, engine: QueryEngine, query: plan.Query, *, is_forced: bool) -> None:
+    def __init__(self, catalog: Catalog, engine: Host, query: plan.Query, *, is_forced: bool) -> None:
         self.catalog, self.engine, self.query = catalog, engine, query
         self.may_give_up = not is_forced and not facts(query.plan).traits & VOLATILE
         self.may_look_up, self.cost_without_lookup = self.may_give_up, math.inf

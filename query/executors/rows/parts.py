@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from phantomdb.query._ext.rows.row_operators import Operator
     from phantomdb.query.catalog.objects import Index
     from phantomdb.query.changes.together import Changes
-    from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.executors.host import Host
     from phantomdb.query.indexes.conditions import Condition
     from phantomdb.query.planning.statistics import PlannerStatistics
     from phantomdb.query.planning.variants import Deciding
@@ -232,7 +232,7 @@ class Preparer(Protocol):
     `rankings`: by the id of a ranked scan's column for the sort key; `has_ranking`: an index can rank sorted rows."""
 
     catalog: Catalog
-    engine: QueryEngine
+    engine: Host
     query: plan.Query
     may_give_up: bool
     is_repeated: bool

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core.errors import PhantomError, database_closed
-from phantomdb.query.arrow import columns as values
+from phantomdb.query.arrow.columns import arrow_type, is_open, with_scale
 from phantomdb.query.arrow.kept import KeptBatches
 from phantomdb.query.arrow.results import ArrowRows, Row
 from phantomdb.query.arrow.values import require_short_intervals
@@ -198,10 +198,10 @@ class VectorResult(ArrowRows):
 
         fields = []
         for position, (name, type_) in enumerate(zip(self.names, self.types, strict=True)):
-            arrow_type = schema.types[position] if values.is_open(type_) else values.arrow_type(type_)
+            wanted = schema.types[position] if is_open(type_) else arrow_type(type_)
             if position in self.fixed_scales:
-                arrow_type = values.with_scale(arrow_type, self.fixed_scales[position])
-            fields.append(pa.field(name, arrow_type))
+                wanted = with_scale(wanted, self.fixed_scales[position])
+            fields.append(pa.field(name, wanted))
         fields += [pa.field("", pa.int32()) for _ in self.varying]
         return pa.schema(fields)
 

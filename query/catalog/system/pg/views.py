@@ -132,8 +132,10 @@ table(
 
 @table("pg_catalog.pg_consumers", "name text, owner name, position bigint, lag_s double")
 def _consumers(_context: VirtualContext) -> Iterable[Row]:
+    from phantomdb.query.consumers.positions import listed
+
     caller = context_caller()
-    return () if caller is None else caller[0].consumers(caller[1])
+    return () if caller is None else listed(*caller)
 
 
 def _of_activity(name: str, context: VirtualContext) -> Iterable[Row]:

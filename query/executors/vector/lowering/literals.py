@@ -13,9 +13,9 @@ from decimal import Decimal
 from typing import Any
 
 from phantomdb.query._ext.values.timestamps import is_infinite
-from phantomdb.query.arrow.values import exact_decimal, write_document, write_object_id
+from phantomdb.query.arrow.values import digits_of, exact_decimal, write_document, write_object_id
 from phantomdb.query.errors import NumericTooWide
-from phantomdb.query.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE, duckdb_type
+from phantomdb.query.functions.duckdb_casts import FREE_SCALE, duckdb_type
 from phantomdb.query.values import NUMERIC, Interval, Kind, Type
 
 
@@ -79,18 +79,6 @@ def parameter_type_name(value: Any, type_: Type) -> str:
 
 def quoted(text: str) -> str:
     return "'" + text.replace("'", "''") + "'"
-
-
-def digits_of(value: Decimal) -> tuple[int, int]:
-    """(precision, scale) that hold a decimal without loss. Raises NumericTooWide if none does."""
-    _, digits, exponent = value.as_tuple()
-    if not isinstance(exponent, int):
-        raise NumericTooWide(f"{value} is not supported by this query; numeric values must be finite")
-    scale = max(-exponent, 0)
-    precision = max(len(digits) + max(exponent, 0), scale, 1)
-    if precision > DECIMAL_DIGITS_MAX:
-        raise NumericTooWide(f"a numeric value of {precision} digits; this query takes {DECIMAL_DIGITS_MAX}")
-    return precision, scale
 
 
 def _require_nanoseconds(value: Interval) -> None:
