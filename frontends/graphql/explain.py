@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from graphql import DirectiveLocation, GraphQLDirective
 
-from phantomdb.query.explain.trees import measured_plan
+from phantomdb.query.explain.measured import measured_plan
 from phantomdb.query.plans import plan
 
 if TYPE_CHECKING:
