@@ -31,12 +31,12 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.options import Options
     from phantomdb.core.storage.options.arguments import OptionArguments
     from phantomdb.core.version import __version__ as __version__
+    from phantomdb.embedded.context import Context, Row
     from phantomdb.embedded.database import Database
     from phantomdb.embedded.transactions import Transaction
     from phantomdb.frontends.document.collection import Collection
     from phantomdb.frontends.graphql.limits import Limits
     from phantomdb.interface import AnyDatabase, AnySession, AnyTransaction
-    from phantomdb.query.python_functions.context import Context, Row
     from phantomdb.query.python_functions.unset import UNSET, Unset
     from phantomdb.query.result import Result
     from phantomdb.query.result.table_rows import TableRow

@@ -22,6 +22,7 @@ from phantomdb.core.errors import (
     PhantomError,
     RetryableConflict,
 )
+from phantomdb.embedded.context import run_until_committed
 from phantomdb.frontends.graphql.brief import RESPONSE_BYTES_MAX, TEXT_CHARACTERS_MAX, VARIABLES_BYTES_MAX
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.coercion import own_inputs
@@ -56,7 +57,6 @@ from phantomdb.query.live.queries import BoundQuery, LiveResult
 from phantomdb.query.plugins.responses import error_of
 from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 from phantomdb.query.prepared.inline_queries import read_inline, sampled_counter
-from phantomdb.query.python_functions.context import run_until_committed
 from phantomdb.query.python_functions.explaining import ExplainingContext, Plans
 from phantomdb.query.sessions.session import StalePlan
 from phantomdb.query.tables.subscription import Subscription

@@ -52,10 +52,10 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp
 
     from phantomdb.client.awaited.database import AsyncDatabase
+    from phantomdb.embedded.context import Context
     from phantomdb.interface import AnyDatabase
     from phantomdb.query.consumers.batches import RunsSql
     from phantomdb.query.engine import QueryEngine
-    from phantomdb.query.python_functions.context import Context
     from phantomdb.query.roles import AnyRole
     from phantomdb.server.apps import CatchUp
 

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from phantomdb.embedded.context import Context
 from phantomdb.embedded.session_transactions import SessionTransaction
-from phantomdb.query.python_functions.context import Context
 
 if TYPE_CHECKING:
     from phantomdb.embedded.database import Database

@@ -21,6 +21,7 @@ from msgspec.structs import replace
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.client.statements import response_of
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError
+from phantomdb.embedded.context import Context, Parameters
 from phantomdb.embedded.database import Database
 from phantomdb.frontends.graphql.cache import SCHEMAS
 from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError
@@ -28,7 +29,6 @@ from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSession, 
 from phantomdb.frontends.graphql.limits import LIMITS
 from phantomdb.query.errors import FeatureNotSupported, GraphqlFailed, ReadOnlyTransaction
 from phantomdb.query.functions.text.quoting import quote_literal
-from phantomdb.query.python_functions.context import Context, Parameters
 from phantomdb.query.roles import CLAIMS, Role
 from phantomdb.query.tables.subscription import Subscription
 from phantomdb.server.admission.admission import Admission

@@ -18,9 +18,9 @@ from phantomdb.query.tables.changes import RowBatch, RowChange, converted, key_t
 from phantomdb.query.values.outputs import document_rows, python_rows_of_documents
 
 if TYPE_CHECKING:
+    from phantomdb.embedded.context import Row
     from phantomdb.embedded.session_transactions import SessionTransaction
     from phantomdb.embedded.sessions import ProgramSession
-    from phantomdb.query.python_functions.context import Row
 
 FORMAT = 1
 ALL_ROWS = b""  # the row_key of TRUNCATE and the like

@@ -10,7 +10,7 @@ import msgspec
 from starlette.requests import HTTPConnection
 
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError
-from phantomdb.query.python_functions.context import Context, Parameters, Row, call_with_context, run_until_committed
+from phantomdb.embedded.context import Context, Parameters, Row, call_with_context, run_until_committed
 from phantomdb.query.python_functions.results import require_finished
 from phantomdb.query.result import Result
 from phantomdb.query.roles import Role

@@ -23,10 +23,10 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from starlette.requests import HTTPConnection, Request
 
 from phantomdb.core.errors import DatabaseClosed, PhantomError
+from phantomdb.embedded.context import Context, call_with_context
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.query.activity.backends import Backends
 from phantomdb.query.errors import StatementTimeout
-from phantomdb.query.python_functions.context import Context, call_with_context
 from phantomdb.query.roles import OWNER, Role
 from phantomdb.query.support.budgets import Budget
 from phantomdb.query.support.cancellation import Cancellation

@@ -178,7 +178,7 @@ class Resolved(PublicStruct, frozen=True):
     is_collated: bool = False  # an argument has a collation
 
 
-PYTHON_PREFIX = "python "  # of the names of a program's own functions: query/python_functions/declarations.py
+PYTHON_PREFIX = "python "  # of the names of a program's own functions: query/functions/python_declarations.py
 _OVERLOADS: dict[str, list[Overload]] = {}
 _REGISTERING = threading.Lock()
 _UNSORTED: set[str] = set()  # names with overloads that are not yet in the order of _precedence()

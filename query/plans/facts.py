@@ -209,7 +209,7 @@ def _of_routine(call: Any) -> int:
 
 
 def _of_python(call: plan.AnyCall) -> int:
-    from phantomdb.query.python_functions.declarations import declaration_named
+    from phantomdb.query.functions.python_declarations import declaration_named
 
     declaration = declaration_named(call.name)
     assert declaration is not None

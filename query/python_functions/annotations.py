@@ -23,7 +23,7 @@ import msgspec
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.query import values as v
-from phantomdb.query.python_functions.declarations import TYPES
+from phantomdb.query.functions.python_declarations import TYPES
 from phantomdb.query.values import Type
 
 MISSING: Any = inspect.Parameter.empty  # no annotation, or no default

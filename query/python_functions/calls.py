@@ -21,10 +21,10 @@ from phantomdb.query.errors import (
     NotInThatState,
     UndefinedFunction,
 )
+from phantomdb.query.functions.python_declarations import Declaration, declaration_named
 from phantomdb.query.functions.registry import FunctionKind, Like, Overload, Volatility
 from phantomdb.query.python_functions import results
 from phantomdb.query.python_functions.annotations import Hint
-from phantomdb.query.python_functions.declarations import Declaration, declaration_named
 from phantomdb.query.python_functions.registered import PythonFunction
 from phantomdb.query.values import ANY, JSON_NULL, TIMESTAMP, TIMESTAMPTZ, Kind, Type
 from phantomdb.query.values.coercion import same_shape

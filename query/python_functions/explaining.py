@@ -5,10 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from phantomdb.embedded.context import Context, Parameters
 from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.query.activity.places import calling_place
 from phantomdb.query.errors import QueryError
-from phantomdb.query.python_functions.context import Context, Parameters
 
 if TYPE_CHECKING:
     from phantomdb.query.result import Result

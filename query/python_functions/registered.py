@@ -15,12 +15,12 @@ from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.names import MAX_NAME_BYTES
 from phantomdb.query.catalog.objects import Function, FunctionParameter, StoredExpression
 from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.functions.python_declarations import TYPES, Declaration
 from phantomdb.query.functions.registry import FunctionKind, Volatility
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder, type_of_value
 from phantomdb.query.python_functions import annotations as hints
 from phantomdb.query.python_functions.annotations import Parameter, Parameters
-from phantomdb.query.python_functions.declarations import TYPES, Declaration
 from phantomdb.query.python_functions.versions import version_of
 from phantomdb.query.roles import AnyRole, Role, role_named
 from phantomdb.query.values import ANY, Kind, Type

@@ -11,9 +11,9 @@ from itertools import chain, repeat
 from typing import cast
 
 from phantomdb.query.errors import DatatypeMismatch, InvalidParameterValue
+from phantomdb.query.functions.python_declarations import Declaration
 from phantomdb.query.functions.registry import FunctionKind
 from phantomdb.query.python_functions.annotations import MISSING, Parameter, Parameters, is_record
-from phantomdb.query.python_functions.declarations import Declaration
 from phantomdb.query.python_functions.results import Unfit, is_table, require_finished
 from phantomdb.query.python_functions.validation import Validator, field_of, require_valid_attributes
 from phantomdb.query.values import Kind

@@ -222,7 +222,7 @@ def _stored(
 
 
 def _is_immutable_python(call: plan.Call) -> bool:
-    from phantomdb.query.python_functions.declarations import declaration_named
+    from phantomdb.query.functions.python_declarations import declaration_named
 
     declaration = declaration_named(call.name)
     return declaration is not None and declaration.volatility is Volatility.IMMUTABLE

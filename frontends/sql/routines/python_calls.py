@@ -20,12 +20,12 @@ from phantomdb.frontends.sql.routines.overloads import fits, functions_named, is
 from phantomdb.frontends.sql.syntax.parse import names_of
 from phantomdb.query import context
 from phantomdb.query.errors import FeatureNotSupported, UndefinedFunction, WrongObjectType
+from phantomdb.query.functions.python_declarations import declaration_named
 from phantomdb.query.functions.registry import FunctionKind
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import is_untyped
 from phantomdb.query.plans.rewrite import transform, walk
 from phantomdb.query.python_functions.calls import registered, takes
-from phantomdb.query.python_functions.declarations import declaration_named
 from phantomdb.query.python_functions.registered import PythonFunction, default_of
 from phantomdb.query.values import record
 

@@ -10,13 +10,13 @@ from graphql import GRAPHQL_MAX_INT, GraphQLError, Undefined, coerce_input_value
 from pydantic.fields import FieldInfo
 
 from phantomdb.app.fields.annotations import Annotations, add_member
+from phantomdb.embedded.context import Context, call_with_context
 from phantomdb.frontends.graphql.fields.resolvers import ROOTS, Caller, Function, Resolver
 from phantomdb.frontends.graphql.python import types
 from phantomdb.frontends.graphql.python.inputs import Argument, Column
 from phantomdb.frontends.graphql.schema.names import field_name
 from phantomdb.frontends.graphql.schema.scalars import output_type
 from phantomdb.query.errors import InvalidDefinition
-from phantomdb.query.python_functions.context import Context, call_with_context
 from phantomdb.query.python_functions.results import Unfit, is_lazy, require_finished
 from phantomdb.query.python_functions.validation import Validator, field_of, hints_of
 from phantomdb.query.roles import OWNER, AnyRole, Role, role_named

@@ -19,9 +19,9 @@ from phantomdb.query.support.signatures import like
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import Isolation
+    from phantomdb.embedded.context import Parameters
     from phantomdb.embedded.sessions import ProgramSession
     from phantomdb.query.plugins.responses import GraphqlResponse
-    from phantomdb.query.python_functions.context import Parameters
     from phantomdb.query.result import Result
 
 P = ParamSpec("P")

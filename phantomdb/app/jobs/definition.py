@@ -16,9 +16,9 @@ from pydantic.fields import FieldInfo
 from phantomdb.app.jobs.queue import ENQUEUE, Queue
 from phantomdb.app.jobs.schedule import Schedule
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.embedded.context import Context
 from phantomdb.query.consumers.batches import RunsSql
 from phantomdb.query.errors import InvalidDefinition
-from phantomdb.query.python_functions.context import Context
 from phantomdb.query.python_functions.unset import UNSET
 from phantomdb.query.python_functions.validation import hints_of
 

@@ -13,8 +13,8 @@ from typing import NamedTuple
 import msgspec
 
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.embedded.context import Context
 from phantomdb.query.errors import InvalidDefinition
-from phantomdb.query.python_functions.context import Context
 from phantomdb.query.roles import claims_text
 from phantomdb.server.users.user import User, anonymous, is_users_role
 

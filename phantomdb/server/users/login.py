@@ -31,7 +31,7 @@ from phantomdb.server.users.identity import Identity, LoginHook, user_of
 if TYPE_CHECKING:
     from starlette.types import Scope
 
-    from phantomdb.query.python_functions.context import Context
+    from phantomdb.embedded.context import Context
 
 LANGUAGE = "python"  # of the hook, as a statement
 THREADS = 16  # of their own, so that requests which nobody has admitted yet take none from the others
