@@ -1,4 +1,4 @@
-"""Writes query/functions/index.py, which says where each function is defined: `python docs/make_function_index.py`.
+"""Writes the indexes that say where each function is defined: `python docs/make_function_index.py`.
 
 The script loads every module that may define functions, and notes the module that is loading at each registration.
 """
@@ -19,13 +19,19 @@ if TYPE_CHECKING:
 
 QUERY = Path(__file__).resolve().parent.parent / "query"
 INDEX = QUERY / "functions" / "index.py"
+SQL, SQL_PACKAGE = QUERY.parent / "frontends" / "sql" / "functions", "phantomdb.frontends.sql.functions."
 FOLDERS = ("functions", "system_functions", "types", "indexes")
 HEAD = '''"""Which module defines which functions, so that a statement loads only the modules that it needs.
 
 Made by `python docs/make_function_index.py`. Modules are named from phantomdb.query. FOR_OWN_TYPES has the overloads
 that the module of a type adds to common names such as `+`: they are loaded with that type, not at each call of `+`.
-ONLY_IN_EXTENSIONS has, by extension, the names that PostgreSQL lacks without it.
+ONLY_IN_EXTENSIONS has, by extension, the names that PostgreSQL lacks without it. EXTENDED: the names to which the
+service "functions" adds overloads.
 """
+
+from __future__ import annotations
+'''
+SQL_HEAD = '''"""Which module defines which functions. Made by `python docs/make_function_index.py`."""
 
 from __future__ import annotations
 '''
@@ -34,7 +40,9 @@ from __future__ import annotations
 def definitions() -> dict[str, list[Overload]]:
     """The overloads by the module that registers them. The process must not have loaded any of these modules."""
     # The present index may be out of date, or hold the marks of a merge.
-    sys.modules["phantomdb.query.functions.index"] = SimpleNamespace(NAMES={}, FOR_OWN_TYPES={}, ONLY_IN_EXTENSIONS={})
+    sys.modules["phantomdb.query.functions.index"] = sys.modules[f"{SQL_PACKAGE}index"] = SimpleNamespace(
+        NAMES={}, FOR_OWN_TYPES={}, ONLY_IN_EXTENSIONS={}, EXTENDED=set()
+    )
     registry = import_module("phantomdb.query.functions.registry")
     found = defaultdict(list)
     register = registry.register
@@ -50,6 +58,8 @@ def definitions() -> dict[str, list[Overload]]:
     for folder in FOLDERS:
         for path in sorted((QUERY / folder).rglob("[a-z]*.py")):
             import_module(".".join(("phantomdb.query", *path.relative_to(QUERY).with_suffix("").parts)))
+    for path in sorted(SQL.glob("[a-z]*.py")):
+        import_module(SQL_PACKAGE + path.stem)
     return found
 
 
@@ -63,7 +73,7 @@ def table(title: str, names_by_module: dict[str, set[str]]) -> str:
     return f"\n{title}: dict[str, set[str]] = {body}\n"
 
 
-def index() -> str:
+def indexes() -> dict[Path, str]:
     defined = definitions()
     of_types = {module for module in defined if module.startswith(("types.", "indexes."))}
     common = [one for module in defined.keys() - of_types for one in defined[module] if not one.extension]
@@ -84,9 +94,17 @@ def index() -> str:
     for overload in everything:
         if overload.name not in without_extensions:
             only_in_extensions[overload.extension].add(overload.name)
+    of_sql = {module: names.pop(module) for module in defined if module.startswith(SQL_PACKAGE)}
+    assert not any(for_own_types[module] for module in of_sql)
+    extended = set().union(*of_sql.values()) & set().union(*names.values(), *for_own_types.values())
     tables = {"NAMES": names, "FOR_OWN_TYPES": for_own_types, "ONLY_IN_EXTENSIONS": only_in_extensions}
-    return HEAD + "".join(map(table, tables, tables.values()))
+    last = f"\nEXTENDED = {{{', '.join(map(json.dumps, sorted(extended)))}}}\n"
+    return {
+        INDEX: HEAD + "".join(map(table, tables, tables.values())) + last,
+        SQL / "index.py": SQL_HEAD + table("NAMES", of_sql),
+    }
 
 
 if __name__ == "__main__":
-    INDEX.write_text(index(), "utf-8")
+    for path, text in indexes().items():
+        path.write_text(text, "utf-8")

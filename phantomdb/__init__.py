@@ -123,6 +123,8 @@ _BUNDLED["phantomdb.services"] = {
     "change binder": "phantomdb.frontends.sql.foreign_changes:bind_change",
     "inliner": "phantomdb.frontends.sql.routines.plans:with_bodies",
     "inlined functions": "phantomdb.frontends.sql.routines.plans:functions_inlined",
+    "virtual tables": "phantomdb.frontends.sql.system.service:SystemRows",
+    "functions": "phantomdb.frontends.sql.functions.index:NAMES",
     "files": "phantomdb.files.service",
 }
 

@@ -16,10 +16,10 @@ from phantomdb.core._ext.support.giving_up import WrongValue
 from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
 from phantomdb.frontends.postgres.nul_characters import is_dump, warning_for
 from phantomdb.frontends.sql.statements import Columns
+from phantomdb.frontends.sql.system.types import type_modifier
 from phantomdb.query._ext.kernels.dates import session_zone
 from phantomdb.query._ext.wire.field_reader import FieldReader, ValueReader
 from phantomdb.query._ext.wire.field_writer import WATCH_BYTE, WATCH_ESCAPES, FieldWriter, RowWriter
-from phantomdb.query.catalog.system.types import type_modifier
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.plans.builder import type_of_value
 from phantomdb.query.support.encodings import encoded

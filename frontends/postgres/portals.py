@@ -35,7 +35,7 @@ from phantomdb.frontends.sql.statements import (
     Statement,
     Statements,
 )
-from phantomdb.query.catalog.system.types import TYPES
+from phantomdb.frontends.sql.system.types import TYPES
 from phantomdb.query.errors import CursorNotScrollable, QueryError
 from phantomdb.query.result import Result
 from phantomdb.query.types.containers import shown_oid

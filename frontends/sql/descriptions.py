@@ -22,7 +22,6 @@ from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import parameter_types, used_values
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, query_of, with_condition
 from phantomdb.frontends.sql.utility import cursors
-from phantomdb.query.catalog.system.oids import oid
 from phantomdb.query.errors import (
     GroupingError,
     IndeterminateDatatype,
@@ -34,6 +33,7 @@ from phantomdb.query.errors import (
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import parameter_type
 from phantomdb.query.plans.rewrite import parts_among
+from phantomdb.query.types.user_oids import oid
 from phantomdb.query.values import JSON, NULL, TEXT, Kind, Type
 from phantomdb.query.values.numbers import capped_int
 

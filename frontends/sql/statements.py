@@ -31,6 +31,7 @@ from phantomdb.frontends.sql.settings import PreparedStatement, repeated
 from phantomdb.frontends.sql.settings.checks import milliseconds
 from phantomdb.frontends.sql.syntax.lifting import GeneralText
 from phantomdb.frontends.sql.syntax.parse import AFTER_FAILURE, CHANGES, OF_SAVEPOINTS, Statement, split
+from phantomdb.frontends.sql.system.types import LISTED_TYPES, VOID_OID
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
@@ -38,8 +39,6 @@ from phantomdb.query import context
 from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query.activity.texts import normalized
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Domain
-from phantomdb.query.catalog.system.oids import ARRAY, TYPE, id_of
-from phantomdb.query.catalog.system.types import LISTED_TYPES, VOID_OID
 from phantomdb.query.errors import (
     FeatureNotSupported,
     NoActiveTransaction,
@@ -54,6 +53,7 @@ from phantomdb.query.prepared.statements import Prepared
 from phantomdb.query.result import Result
 from phantomdb.query.state.notices import warning
 from phantomdb.query.types import UserRange
+from phantomdb.query.types.user_oids import ARRAY, TYPE, id_of
 from phantomdb.query.values import VOID, Composite, Enumeration, Type, array, enumerated
 from phantomdb.query.values.time_zones import zone_named
 

@@ -37,7 +37,8 @@ def warm_up() -> None:
     for name in _MODULES:
         with suppress(ImportError):
             import_module(name)
-    from phantomdb.query.catalog import codec, system
+    from phantomdb.frontends.sql import system
+    from phantomdb.query.catalog import codec
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import DEFAULT_DATABASE
 

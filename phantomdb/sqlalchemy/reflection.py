@@ -15,6 +15,8 @@ from sqlalchemy.dialects import postgresql as pg
 from sqlalchemy.dialects.postgresql.base import PGDialect
 from sqlalchemy.engine.reflection import ObjectKind, ObjectScope, cache
 
+from phantomdb.frontends.sql.system import definitions, written
+from phantomdb.frontends.sql.system.objects import directory
 from phantomdb.query import context
 from phantomdb.query.catalog.objects import (
     TEMPORARY_SCHEMA,
@@ -27,8 +29,6 @@ from phantomdb.query.catalog.objects import (
     Table,
     View,
 )
-from phantomdb.query.catalog.system import definitions, written
-from phantomdb.query.catalog.system.objects import directory
 from phantomdb.query.functions.text.quoting import quote_ident
 from phantomdb.query.values import Kind, Type
 

@@ -17,11 +17,11 @@ from phantomdb.query.catalog.catalog import Catalog, scope_of
 from phantomdb.query.catalog.keys import LARGE_VALUES
 from phantomdb.query.catalog.kinds import KINDS
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, CatalogObject, IndexState, Sequence, Table
-from phantomdb.query.catalog.system.oids import oid
 from phantomdb.query.catalog.work import Change, CopyCounter, CopyRows, RowWork
 from phantomdb.query.errors import FeatureNotSupported, StatementTooComplex, UndefinedDatabase
 from phantomdb.query.plans import plan
 from phantomdb.query.types import Composite, UserRange
+from phantomdb.query.types.user_oids import oid
 from phantomdb.query.values import OID
 
 T = TypeVar("T")

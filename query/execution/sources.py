@@ -23,6 +23,7 @@ from phantomdb.query import context
 from phantomdb.query._ext.rows.row_expressions import EvaluationContext
 from phantomdb.query.arrow.columns import has_any_length
 from phantomdb.query.arrow.rows import scanned_table
+from phantomdb.query.catalog.virtual import Viewpoint
 from phantomdb.query.errors import QueryError, UndefinedTable
 from phantomdb.query.executors.copies import manager
 from phantomdb.query.executors.copies.reading import CopyReading
@@ -36,6 +37,7 @@ from phantomdb.query.plans import plan
 from phantomdb.query.plans.conditions import conjunction
 from phantomdb.query.plans.evaluate import compile_expression
 from phantomdb.query.plans.facts import AGGREGATE, facts
+from phantomdb.query.plugins.services import service
 from phantomdb.query.result import Row
 from phantomdb.query.roles import Role
 from phantomdb.query.support.cancellation import Cancellation
@@ -192,16 +194,9 @@ class TransactionSource:
 
     def _virtual(self, node: plan.VirtualTable) -> pa.Table:
         """A table made from the catalog."""
-        from phantomdb.query.catalog import system
-
-        schema, _, name = node.name.rpartition(".")
-        table = system.find(schema, name)
-        assert table is not None
         fields = partial(self.engine.fields.columns, rows=self.rows)
-        rows = table.rows(
-            system.VirtualContext(self.rows.catalog, self.database, context.current().user, fields),
-            [item.stored for item in node.columns],
-        )
+        viewpoint = Viewpoint(self.rows.catalog, self.database, context.current().user, fields)
+        rows = service("virtual tables")(node.name).rows(viewpoint, [item.stored for item in node.columns])
         return scanned_table([item.column.type for item in node.columns], rows)
 
     def _past(self, as_of: plan.Expression) -> RowTransaction:

@@ -10,7 +10,7 @@ Resolution follows PostgreSQL 15, chapter 10. It takes the overload that most ar
 the most preferred types. An untyped literal has the type of the other argument, else text, else a preferred type.
 
 A module of functions is loaded when a statement first calls one of them: index.py, which a script writes, says
-which module defines which names.
+which module defines which names. For any other name, the service "functions" of a frontend may have such an index.
 """
 
 from __future__ import annotations
@@ -26,8 +26,9 @@ from typing import Any, Protocol
 from msgspec.structs import replace
 
 from phantomdb.query.errors import DatatypeMismatch, UndefinedFunction
-from phantomdb.query.functions.index import FOR_OWN_TYPES, NAMES
+from phantomdb.query.functions.index import EXTENDED, FOR_OWN_TYPES, NAMES
 from phantomdb.query.functions.properties import Digits, Operation, Source
+from phantomdb.query.support import entry_points
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.support.structs import PublicStruct
 from phantomdb.query.values import BOOL, Kind, Type, coercion
@@ -237,6 +238,10 @@ def overloads(name: str) -> Sequence[Overload]:
     elif name.startswith(PYTHON_PREFIX):
         declared: Sequence[Overload] = import_module("phantomdb.query.python_functions.calls").overloads(name)
         return declared
+    if name not in _complete() and name in _provided():
+        for module in _provided()[name]:
+            import_module(module)
+        _complete().add(name)
     while name in _UNSORTED:
         unsorted = _OVERLOADS[name]
         in_order = sorted(unsorted, key=_precedence)  # without the lock: it may load a type, which registers overloads
@@ -272,7 +277,7 @@ def overload_of(name: str, arguments: Sequence[Typed]) -> Overload:
 def all_overloads() -> list[Overload]:
     for module in (*NAMES, *FOR_OWN_TYPES):
         import_module(f"phantomdb.query.{module}")
-    return [overload for name in sorted(_OVERLOADS) for overload in overloads(name)]
+    return [overload for name in sorted({*_OVERLOADS, *_provided()}) for overload in overloads(name)]
 
 
 # -------------------------------------------------------------------- the modules that register functions
@@ -282,6 +287,22 @@ def all_overloads() -> list[Overload]:
 def _waiting() -> set[str]:
     """Names whose modules may not be loaded yet."""
     return {name for names in NAMES.values() for name in names}
+
+
+@cache
+def _complete() -> set[str]:
+    """Names for which no module of a frontend remains to be loaded."""
+    return set[str]().union(*NAMES.values(), *FOR_OWN_TYPES.values()) - EXTENDED
+
+
+@cache
+def _provided() -> dict[str, list[str]]:
+    """The modules of the service "functions", by the names that they define."""
+    modules: dict[str, list[str]] = {}
+    for module, names in (entry_points.load("phantomdb.services", "functions") or {}).items():
+        for name in names:
+            modules.setdefault(name, []).append(module)
+    return modules
 
 
 @cache

@@ -2,7 +2,6 @@
 
 reports.py   a Report of this node, joined with those of the others
 memory.py    who holds memory
-views.py     what a role may see of these: pg_stat_activity, pg_locks, pg_stat_statements; and its signals
 
 It imports activity, the engine and the state of a session.
 """

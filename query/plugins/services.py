@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Function, StoredExpression, Table, Trigger
+    from phantomdb.query.catalog.virtual import VirtualRows
     from phantomdb.query.context import Configuration
     from phantomdb.query.plans import plan
     from phantomdb.query.plans.builder import Builder
@@ -100,6 +101,8 @@ def service(name: Literal["collections"]) -> Callable[[Any, str], Collection]: .
 def service(name: Literal["validator"]) -> Callable[[Mapping[str, object]], Validator]: ...
 @overload
 def service(name: Literal["change binder"]) -> ChangeBinder: ...
+@overload
+def service(name: Literal["virtual tables"]) -> Callable[[str], VirtualRows]: ...
 @overload
 def service(name: Literal["inliner"]) -> Inliner: ...
 @overload

@@ -14,7 +14,7 @@ from phantomdb.core.errors import OwnSessionNeeded, RetryableConflict
 from phantomdb.core.storage.locks import Mode, Owner, Target
 from phantomdb.core.storage.locks.table import is_timeout
 from phantomdb.query.catalog.catalog import Catalog, relation_named
-from phantomdb.query.catalog.objects import DEFAULT_SCHEMA
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, TEMPORARY_SCHEMA
 from phantomdb.query.catalog.objects import Sequence as SequenceObject
 from phantomdb.query.errors import (
     InvalidParameterValue,
@@ -29,18 +29,20 @@ from phantomdb.query.execution.session_state import SessionState
 from phantomdb.query.roles import Role
 from phantomdb.query.tables.rows import RowTransaction
 
+_UNSTORED_SCHEMAS = ("pg_catalog", "information_schema", TEMPORARY_SCHEMA)
 
-def _missing(name: str) -> QueryError:
+
+def _missing(name: str, catalog: Catalog, database: str) -> QueryError:
     """The error for a name that no relation has."""
-    from phantomdb.query.catalog.system.lookup import require_schema_of
+    from phantomdb.query.functions.text.quoting import parse_ident
 
-    try:
-        with suppress(InvalidParameterValue):
-            require_schema_of(name)
-    except UndefinedSchema as cause:
-        error = UndefinedTable(str(cause))
-        vars(error)["sqlstate"] = cause.sqlstate
-        return error
+    with suppress(InvalidParameterValue):
+        for schema in parse_ident(name.strip().removesuffix("[]"))[-2:-1]:
+            found = catalog.database(database)
+            if schema not in _UNSTORED_SCHEMAS and not (found and catalog.schema(found.id, schema)):
+                error = UndefinedTable(f'schema "{schema}" does not exist')
+                vars(error)["sqlstate"] = UndefinedSchema.sqlstate
+                return error
     return UndefinedTable(f'relation "{name}" does not exist')
 
 
@@ -75,7 +77,7 @@ class SessionSequences(Struct, eq=False):
         searched = *self.session.usable_path(catalog), *self.session.search_path  # a sequence needs no USAGE
         relation = None if database is None else relation_named(catalog, database.id, searched, name)
         if relation is None or database is None:
-            raise _missing(name)
+            raise _missing(name, catalog, self.session.name)
         if (definer := self.session.identity.definer) is not None and relation.owned_by not in ("", definer.role):
             # the caller's search path must not hide the definer's own sequence
             paths = ([schema] for schema in (*self.session.search_path, DEFAULT_SCHEMA))

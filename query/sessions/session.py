@@ -11,7 +11,7 @@ executors.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from functools import cache, partial
 from importlib import import_module
@@ -824,15 +824,6 @@ class Session(SessionState):
             return self.executor.insert_rows(statement, rows, parameters)
 
         return self.run_statement(work, target=statement)
-
-    def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
-        """What its role may see of "sessions", "locks", "statements", "traffic", "tls", "memory" or "counts"."""
-        from phantomdb.query.monitoring.views import Viewer
-
-        viewer = Viewer(self, catalog)
-        views = {"sessions": viewer.activity, "locks": viewer.locks, "statements": viewer.statements}
-        views |= {"traffic": viewer.sharded_statements, "tls": viewer.encryption}
-        return (views | {"memory": viewer.memory, "counts": viewer.counts})[name]()
 
     def interrupt(self) -> None:
         """Ends the running statement with StatementCancelled at its next check. Any thread may call this."""

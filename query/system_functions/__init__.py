@@ -1,1 +1,1 @@
-"""The functions that read the catalog or the session. All others are in query/functions."""
+"""The functions that read the session. All others are in query/functions."""

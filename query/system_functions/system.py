@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from random import Random
 from typing import Any
 
@@ -23,7 +23,7 @@ from phantomdb.query.errors import (
     UndefinedObject,
 )
 from phantomdb.query.functions.properties import Operation, Source
-from phantomdb.query.functions.registry import Like, Volatility, scalar
+from phantomdb.query.functions.registry import Volatility, scalar
 from phantomdb.query.values import (
     BIGINT,
     BOOL,
@@ -34,7 +34,6 @@ from phantomdb.query.values import (
     TIMESTAMPTZ,
     UUID_TYPE,
     VOID,
-    Kind,
     Type,
     array,
 )
@@ -133,38 +132,6 @@ scalar(
     is_strict=False,
     is_internal=True,
     shown_as="RAISE {0}",
-)
-
-
-# -------------------------------------------------------------------- types
-
-
-def _type_name(type_: Type) -> str:
-    """The type's name without declared precision or length; with its schema, unless the search path finds it."""
-    from phantomdb.query.catalog.system import lookup
-    from phantomdb.query.catalog.system.types import ANY_OID, type_row
-
-    row = type_row(type_)
-    if type_.innermost.user_type and context.current().catalog and lookup.user_type(lookup.catalog(), row.oid):
-        return lookup.type_name(lookup.catalog(), row.oid)
-    return str(type_) if row.oid == ANY_OID else row.shown
-
-
-def _typeof(types: Sequence[Type], _value: object) -> str:
-    return _type_name(types[0])
-
-
-scalar(
-    "pg_typeof",
-    (Like.ANY,),
-    Type(Kind.TEXT, name="typeof"),
-    _typeof,
-    lambda _arguments, types, _result: "'" + _type_name(types[0]).replace("'", "''") + "'",
-    "the name of the argument's type",
-    is_strict=False,
-    takes_types=True,
-    volatility=Volatility.STABLE,
-    operation=Operation.TYPE_OF,
 )
 
 

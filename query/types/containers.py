@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from phantomdb.query import context
 from phantomdb.query._ext.text.containers import binary_fields
-from phantomdb.query.catalog.system.oids import ARRAY, TYPE, oid
 from phantomdb.query.errors import ArraySubscriptError, DatatypeMismatch, FeatureNotSupported
 from phantomdb.query.types import Cast, Composite, Context, DataType, Kind, Type
 from phantomdb.query.types.keys import Key, joined, key_format, key_of, part_key
 from phantomdb.query.types.registry import register, with_oid
+from phantomdb.query.types.user_oids import ARRAY, TYPE, oid
 from phantomdb.query.values import TEXT, array, casts, dimensions_of
 from phantomdb.query.values.arrays import array_writer, read_array
 

@@ -10,11 +10,11 @@ from decimal import Decimal
 from functools import cached_property
 
 from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query.catalog.system.oids import ARRAY, TYPE, oid
 from phantomdb.query.errors import InvalidTextRepresentation, UndefinedFunction
 from phantomdb.query.functions.registry import Like, scalar
 from phantomdb.query.types import Cast, Context, DataType, Kind, Type
 from phantomdb.query.types.keys import part_key
+from phantomdb.query.types.user_oids import ARRAY, TYPE, oid
 from phantomdb.query.values import INT, NUMERIC, TEXT
 from phantomdb.query.values.casts import caster
 

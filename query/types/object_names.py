@@ -1,6 +1,6 @@
 """regclass and its like: the name of an object of the catalog, which converts to and from the object's oid.
 
-The function that has the name of the type looks the object up: query/system_functions/object_names.py.
+The function that has the name of the type looks the object up: frontends/sql/functions/object_names.py.
 """
 
 from __future__ import annotations

@@ -35,10 +35,12 @@ def test_the_page_names_every_function_but_the_internal_ones() -> None:
 
 
 def test_index_names_what_each_module_defines() -> None:
-    program = "import runpy, sys; print(runpy.run_path(sys.argv[1])['index'](), end='')"
+    program = """import runpy, sys
+made = runpy.run_path(sys.argv[1])["indexes"]()
+print([str(path) for path, text in made.items() if path.read_text("utf-8") != text])"""
     script = DOCS / "make_function_index.py"
-    made = subprocess.run([sys.executable, "-c", program, script], capture_output=True, check=True, text=True).stdout
-    assert (ROOT / "query/functions/index.py").read_text("utf-8") == made, f"make it again: python docs/{script.name}"
+    stale = subprocess.run([sys.executable, "-c", program, script], capture_output=True, check=True, text=True).stdout
+    assert stale == "[]\n", f"make it again: python docs/{script.name}"
 
 
 @pytest.mark.heavy

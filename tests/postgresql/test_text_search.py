@@ -13,7 +13,7 @@ import pytest
 
 import phantomdb
 from phantomdb.frontends.sql.frontend import SqlSession
-from phantomdb.query.catalog.system.expressions import string_text as quoted
+from phantomdb.frontends.sql.system.expressions import string_text as quoted
 from phantomdb.query.text_search.configurations import LANGUAGES
 from tests.support.paths import ROOT
 from tests.support.postgresql.answers import complaint, judge_of, ours, theirs

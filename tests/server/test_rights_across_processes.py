@@ -6,7 +6,7 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.query.monitoring import views
+from phantomdb.frontends.sql.system import activity
 from phantomdb.server.cluster.member import Member
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
 from tests.support.server.workers import with_workers
@@ -23,7 +23,7 @@ def addresses(request, tmp_path, monkeypatch):
             yield [f"127.0.0.1:{served.port}"] * 2
         return
     monkeypatch.setattr(Member, "keeps", lambda *_: True)
-    monkeypatch.setattr(views, "LEAVING_S", 0)
+    monkeypatch.setattr(activity, "LEAVING_S", 0)
     with ExitStack() as stack:
         nodes = []
         for number in (1, 2, 3):

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from phantomdb.query.catalog.system import types as type_rows
+from phantomdb.frontends.sql.system import types as type_rows
 from phantomdb.query.functions import registry as functions
 from phantomdb.query.functions.index import FOR_OWN_TYPES, NAMES
 from phantomdb.query.types import registry as types
@@ -23,6 +23,8 @@ def without_traces() -> Iterator[None]:
             for key in [key for key, each in table.items() if not each.__module__.startswith("phantomdb.")]:
                 del table[key]
         type_rows._ROWS.clear()
-        for name in functions._OVERLOADS.keys() - before.union(*NAMES.values(), *FOR_OWN_TYPES.values()):
+        for name in functions._OVERLOADS.keys() - before.union(
+            *NAMES.values(), *FOR_OWN_TYPES.values(), functions._provided()
+        ):
             del functions._OVERLOADS[name]
             functions._UNSORTED.discard(name)

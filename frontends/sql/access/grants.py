@@ -23,6 +23,7 @@ from phantomdb.frontends.sql.definitions.objects import find_object
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
 from phantomdb.frontends.sql.syntax.parse import names_of, text_of
+from phantomdb.frontends.sql.system.types import oid_of_name
 from phantomdb.query.access.grants import with_default_grants, with_grants_on
 from phantomdb.query.access.privileges import PRIVILEGES, class_of
 from phantomdb.query.access.revocations import require_revoked, require_revoked_by_default
@@ -42,7 +43,6 @@ from phantomdb.query.catalog.objects import (
     Usage,
     View,
 )
-from phantomdb.query.catalog.system.types import oid_of_name
 from phantomdb.query.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,

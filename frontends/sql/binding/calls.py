@@ -175,7 +175,7 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
 
 def _domain_oid(binder: BaseExpressionBinder, node: pg.Node, value: plan.Expression) -> int | None:
     """Returns the oid of the domain, or of its arrays, that a cast or a stored column has. Plans know only its base."""
-    from phantomdb.query.catalog.system import oids
+    from phantomdb.query.types import user_oids
 
     names, own, of_elements = binder.queries.names, None, None
     if (cast := node.get("TypeCast")) is not None and name_of_type(cast["typeName"]) not in STANDARD_DOMAINS:
@@ -186,7 +186,13 @@ def _domain_oid(binder: BaseExpressionBinder, node: pg.Node, value: plan.Express
             if isinstance(table := names.catalog.get(relation.table or 0), Table) and value.id in relation.sources:
                 column = table.column_by_id(relation.sources[value.id])
                 own, of_elements = column.domain, column.element_domain
-    return oids.oid(own, oids.TYPE) if own else oids.oid(of_elements, oids.ARRAY) if of_elements else None
+    return (
+        user_oids.oid(own, user_oids.TYPE)
+        if own
+        else user_oids.oid(of_elements, user_oids.ARRAY)
+        if of_elements
+        else None
+    )
 
 
 def _distinct_as_json(binder: BaseExpressionBinder, name: str, items: plan.Expression) -> plan.Expression:

@@ -153,7 +153,7 @@ def _element(type_name: pg.TypeName, names: Names | None) -> Type:
     if definition is not None and definition.is_declarable and schema in ([], ["pg_catalog"]):
         return _declared(definition, modifiers, position)
     if name in v.VECTORS and not modifiers:
-        from phantomdb.query.catalog.system.types import COLUMN_TYPES
+        from phantomdb.frontends.sql.system.types import COLUMN_TYPES
 
         return COLUMN_TYPES[name]
     if name[:1] == "_" and (element := type_named(name[1:])) is not None:

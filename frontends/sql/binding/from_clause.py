@@ -372,7 +372,7 @@ class FromBinder:
             raise UndefinedTable(
                 f'relation "{schema + "." if schema else ""}{name}" does not exist', position=position, table=name
             )
-        from phantomdb.query.catalog.system.table import CTID, XMIN, held_as
+        from phantomdb.frontends.sql.system.table import CTID, XMIN, held_as
 
         scanned: list[plan.ScanColumn] = []
 

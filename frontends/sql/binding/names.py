@@ -40,8 +40,8 @@ from phantomdb.query.values import Composite, Enumeration, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+    from phantomdb.frontends.sql.system.table import VirtualTable
     from phantomdb.query.access.rights import Rights
-    from phantomdb.query.catalog.system.table import VirtualTable
     from phantomdb.query.roles import AnyRole
 
 T = TypeVar("T", bound=SchemaObject)
@@ -216,7 +216,7 @@ class Names:
 
     def collation(self, name: list[pg.Node], position: int | None = None) -> Collation:
         """Returns the collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""
-        from phantomdb.query.catalog.collations import built_in_collation  # few statements need it
+        from phantomdb.frontends.sql.system.collations import built_in_collation  # few statements need it
 
         path = names_of(name)
         schema, last = self.schema_in(path, position), path[-1]
@@ -335,7 +335,7 @@ class Names:
 
     def virtual(self, name: str, schema: str) -> VirtualTable | None:
         """Returns a table of information_schema or pg_catalog; pg_catalog is searched without being named."""
-        from phantomdb.query.catalog.system import find
+        from phantomdb.frontends.sql.system import find
 
         return find(schema or "pg_catalog", name)
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, name_in, only, option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of
-from phantomdb.query.catalog.collations import create_collation, locale_of_system
+from phantomdb.frontends.sql.system.collations import create_collation, locale_of_system
 from phantomdb.query.errors import (
     FeatureNotSupported,
     InvalidObjectDefinition,

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from phantomdb.frontends.sql.definitions.nodes import connection_limit, only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.system.collations import default_collation
 from phantomdb.query import context
 from phantomdb.query.access.owners import with_owner
 from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.collations import default_collation
 from phantomdb.query.catalog.definition import create_database
 from phantomdb.query.catalog.kinds.dropping import drop_objects
 from phantomdb.query.catalog.objects import Database
@@ -158,7 +158,7 @@ def bind_drop_database(ddl: DdlContext, node: pg.DropdbStmt) -> None:
 
 def _dropped(database: Database, catalog: Catalog, *, is_forced: bool) -> Change:
     """Raises ObjectInUse if the database has other sessions, unless it `is_forced` to end them."""
-    from phantomdb.query.monitoring.views import Viewer
+    from phantomdb.frontends.sql.system.activity import Viewer
 
     if (caller := context.caller()) is not None:
         session = caller[0]

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from phantomdb.frontends.sql.resolving.printer import body_text
 from phantomdb.frontends.sql.syntax.parse import Statement
 from phantomdb.query import context
 from phantomdb.query._ext.rows.row_expressions import EvaluationContext
@@ -25,7 +26,6 @@ from phantomdb.query.catalog.objects import CatalogObject, Function, SchemaObjec
 from phantomdb.query.catalog.relation_names import named_by, with_constants
 from phantomdb.query.catalog.resolved import Expansion, ObjectConstant, Piece
 from phantomdb.query.catalog.resolved.holders import Holder, holders, with_holders
-from phantomdb.query.catalog.resolved.printer import body_text
 from phantomdb.query.errors import QueryError
 from phantomdb.query.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.query.plans import plan
@@ -34,8 +34,8 @@ from phantomdb.query.support.pattern import pattern
 from phantomdb.query.values import OID, TEXT
 
 if TYPE_CHECKING:
-    from phantomdb.query.catalog.system.members import IndexEntry
-    from phantomdb.query.catalog.system.objects import Directory
+    from phantomdb.frontends.sql.system.members import IndexEntry
+    from phantomdb.frontends.sql.system.objects import Directory
 
 _NAME = pattern(r'(?s)((?:"[^"]*"|[^"(\[])*)(.*)')  # and the brackets after it
 
@@ -50,7 +50,7 @@ def object_named(
     if kind == "regconfig":
         own = catalog.find_configuration(database, search_path, text)
         return None if own is None else (own, "")
-    from phantomdb.query.catalog.system import lookup  # few definitions have such a constant
+    from phantomdb.frontends.sql.system import lookup  # few definitions have such a constant
 
     name = catalog.objects[database].name
     now = replace(context.current(), catalog=catalog, database=name, search_path=tuple(search_path))
@@ -63,7 +63,7 @@ def object_named(
 
 
 def _directory(catalog: Catalog, user: SchemaObject) -> Directory:
-    from phantomdb.query.catalog.system.objects import directory  # few definitions name an index
+    from phantomdb.frontends.sql.system.objects import directory  # few definitions name an index
 
     return directory(catalog, catalog.objects[catalog.database_of(user)].name)
 

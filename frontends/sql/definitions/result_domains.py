@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of
+from phantomdb.frontends.sql.system.origins import origins
 from phantomdb.query.access.usages import type_usage
 from phantomdb.query.catalog.objects import Column, Table
-from phantomdb.query.catalog.system.oids import id_of
-from phantomdb.query.catalog.system.origins import origins
+from phantomdb.query.types.user_oids import id_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.names import Names

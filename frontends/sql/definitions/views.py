@@ -175,8 +175,8 @@ def view_definition(
     """Binds the query of a view. `is_kept`: the view exists, and keeps to `columns` if an earlier release's `*` means
     more by now. `is_roles`: a role owns it, so that its rights on the views in it count. Raises InvalidColumnReference,
     and all errors of queries."""
+    from phantomdb.frontends.sql.resolving.printer import Style, printed  # a start does not need these
     from phantomdb.frontends.sql.resolving.resolver import resolve
-    from phantomdb.query.catalog.resolved.printer import Style, printed  # a start does not need these
 
     names, node = queries.names, written.node
     used, before, has_rights = names.used, (names.keeps_views, names.runs_as), is_invoker or is_roles
@@ -318,8 +318,8 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
 
 def _bound_again(names: Names, catalog: Catalog, view: View) -> ViewDefinition:
     """Binds the query of a view again. `names`: from before the change that makes this necessary."""
+    from phantomdb.frontends.sql.resolving.printer import Style, printed
     from phantomdb.frontends.sql.resolving.released import resolved_from_text
-    from phantomdb.query.catalog.resolved.printer import Style, printed
 
     if (resolved := view.resolved or resolved_from_text(names.catalog, view, view)) is None:
         raise DependentObjects("the text that an earlier release has stored for it no longer binds; create it again")

@@ -11,13 +11,13 @@ from phantomdb.query.catalog.objects import Table, View
 from phantomdb.query.catalog.partitions.bounds import condition_of as partition_condition
 from phantomdb.query.catalog.partitions.routing import Router
 from phantomdb.query.catalog.partitions.tree import descendants, partitioning_of, root_of
-from phantomdb.query.catalog.system.oids import oid
 from phantomdb.query.errors import CheckViolation, FeatureNotSupported
 from phantomdb.query.loading.values import Batch, RowInErrors
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.evaluate import compile_expression
 from phantomdb.query.plans.facts import facts
 from phantomdb.query.plans.rewrite import transform
+from phantomdb.query.types.user_oids import oid
 from phantomdb.query.values import OID, Type, Value
 
 

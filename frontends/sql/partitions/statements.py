@@ -22,6 +22,8 @@ from phantomdb.frontends.sql.definitions.tables import ending, with_constraints
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.partitions.clauses import bind_bound, partitioned
 from phantomdb.frontends.sql.syntax.parse import names_of, path_in
+from phantomdb.frontends.sql.system.members import IndexEntry
+from phantomdb.frontends.sql.system.objects import directory
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.constraints import require_same_life
 from phantomdb.query.catalog.objects import ROW_ID, Partitioning, StorageParameters, StoredExpression, Table
@@ -39,8 +41,6 @@ from phantomdb.query.catalog.partitions.definition import (
 )
 from phantomdb.query.catalog.partitions.tree import partition_of, partitioning_of, root_of
 from phantomdb.query.catalog.sharding import is_sharded_by_partitions, set_shard_columns, shard_names
-from phantomdb.query.catalog.system.members import IndexEntry
-from phantomdb.query.catalog.system.objects import directory
 from phantomdb.query.catalog.work import Change, TransferRows
 from phantomdb.query.errors import (
     DependentObjects,

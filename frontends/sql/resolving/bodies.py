@@ -10,13 +10,13 @@ from msgspec.structs import replace
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.nodes import Written
+from phantomdb.frontends.sql.resolving.printer import body_text, path_of
 from phantomdb.frontends.sql.resolving.resolver import Resolver
 from phantomdb.frontends.sql.routines.inlining import inside
 from phantomdb.frontends.sql.syntax.parse import change_in, split
 from phantomdb.query.catalog.dependencies import parts
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Function
 from phantomdb.query.catalog.resolved import Expansion, ObjectName, Piece
-from phantomdb.query.catalog.resolved.printer import body_text, path_of
 from phantomdb.query.catalog.signatures import signature_of
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.plans.builder import Builder

@@ -11,11 +11,11 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from phantomdb.frontends.sql.resolving.printer import Style, body_text, columns_of, printed
 from phantomdb.query.catalog.catalog import Catalog, changed_part, scope_of
 from phantomdb.query.catalog.kinds.dependencies import BY_NAME, mentioning
 from phantomdb.query.catalog.objects import CatalogObject, Domain, Extension, Function, Schema, Table, View
 from phantomdb.query.catalog.resolved.holders import Holder, with_holders
-from phantomdb.query.catalog.resolved.printer import Style, body_text, columns_of, printed
 from phantomdb.query.catalog.work import Change
 from phantomdb.query.values import Composite, Enumeration
 

@@ -10,11 +10,11 @@ from msgspec.structs import replace
 from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.resolving.edits import Edits
 from phantomdb.frontends.sql.resolving.meanings import Meanings
+from phantomdb.frontends.sql.resolving.printer import columns_of, path_of
 from phantomdb.frontends.sql.syntax.parse import names_of, path_in
 from phantomdb.query.catalog import resolved as r
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import OLD, Function
-from phantomdb.query.catalog.resolved.printer import columns_of, path_of
 from phantomdb.query.functions.text.quoting import quote_ident
 from phantomdb.query.plans import plan
 

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.nodes import Written
+from phantomdb.frontends.sql.resolving.printer import Style, printed
 from phantomdb.frontends.sql.resolving.released import resolved_from_text
 from phantomdb.query.catalog.objects import StoredExpression, Table
-from phantomdb.query.catalog.resolved.printer import Style, printed
 from phantomdb.query.errors import QueryError
 from phantomdb.query.plans.builder import Builder
 

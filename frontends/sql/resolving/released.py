@@ -22,6 +22,7 @@ from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.definitions.expressions import Columns
 from phantomdb.frontends.sql.definitions.nodes import Written
+from phantomdb.frontends.sql.resolving.printer import columns_of
 from phantomdb.frontends.sql.resolving.resolver import resolve
 from phantomdb.frontends.sql.syntax.parse import Statement
 from phantomdb.query import context
@@ -40,7 +41,6 @@ from phantomdb.query.catalog.objects import (
 )
 from phantomdb.query.catalog.policies import conditions_of
 from phantomdb.query.catalog.resolved import Constant, Resolved
-from phantomdb.query.catalog.resolved.printer import columns_of
 from phantomdb.query.errors import QueryError
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder, is_untyped

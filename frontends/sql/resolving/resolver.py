@@ -13,13 +13,13 @@ from phantomdb.frontends.sql.definitions.named_relations import object_named
 from phantomdb.frontends.sql.definitions.nodes import Written
 from phantomdb.frontends.sql.resolving.edits import Edits
 from phantomdb.frontends.sql.resolving.meanings import Meanings
+from phantomdb.frontends.sql.resolving.printer import Style, path_of, printed
 from phantomdb.frontends.sql.resolving.ranges import Ranges, separated
 from phantomdb.frontends.sql.syntax.parse import change_in, names_of, nodes_in, part, text_of
 from phantomdb.query.catalog import resolved as r
 from phantomdb.query.catalog.dependencies import parts
 from phantomdb.query.catalog.extensions import EXTENSION_OF_TYPE, extension_used_by, extensions_with_function
 from phantomdb.query.catalog.objects import Function, SchemaObject, StoredExpression
-from phantomdb.query.catalog.resolved.printer import Style, path_of, printed
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.functions.registry import overloads
 from phantomdb.query.functions.text.quoting import quote_ident, quote_literal

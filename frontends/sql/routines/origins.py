@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
+from phantomdb.frontends.sql.system import lookup, routines
 from phantomdb.query.catalog.objects import Domain, Function, Table
-from phantomdb.query.catalog.system import lookup, routines
 from phantomdb.query.errors import CheckViolation, IntegrityViolation, QueryError
 
 if TYPE_CHECKING:

@@ -45,7 +45,6 @@ from phantomdb.frontends.sql.syntax.parse import Statement, split
 from phantomdb.query.catalog.catalog import Catalog, Relation
 from phantomdb.query.catalog.objects import Function, Table, Trigger
 from phantomdb.query.catalog.signatures import Signature, signature_of
-from phantomdb.query.catalog.system.oids import oid
 from phantomdb.query.catalog.types.domain_values import has_domains_inside
 from phantomdb.query.errors import (
     DatatypeMismatch,
@@ -61,6 +60,7 @@ from phantomdb.query.roles import Role
 from phantomdb.query.sessions.session import Session
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.types.polymorphic import is_polymorphic
+from phantomdb.query.types.user_oids import oid
 from phantomdb.query.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array
 from phantomdb.query.values.coercion import FROM_ZERO
 

@@ -549,7 +549,7 @@ class SessionConfiguration:
         notices += self._warnings
 
     def listed(self, table: str) -> list[dict[str, object]]:
-        from phantomdb.query.catalog.system.types import type_row
+        from phantomdb.frontends.sql.system.types import type_row
 
         if table == "pg_settings":
             from phantomdb.frontends.sql.settings import listing
@@ -574,7 +574,7 @@ class SessionConfiguration:
 
     def resolved(self, owner: SchemaObject, holder: View | StoredExpression) -> Resolved | None:
         from phantomdb.frontends.sql.resolving.released import resolved_from_text
-        from phantomdb.query.catalog.system.lookup import catalog
+        from phantomdb.frontends.sql.system.lookup import catalog
 
         return resolved_from_text(catalog(), owner, holder)
 

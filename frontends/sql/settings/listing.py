@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 
 from phantomdb.frontends.sql.settings.checks import Setting, one_of
-from phantomdb.query.catalog.system.pg.units import UNITS, in_unit
+from phantomdb.frontends.sql.system.pg.units import UNITS, in_unit
 
 # The type of any other setting follows from its default and its check.
 _REAL = re.compile(

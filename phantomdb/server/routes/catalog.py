@@ -8,11 +8,11 @@ import msgspec
 from starlette.responses import Response
 
 from phantomdb.core.errors import GroupUnavailable
+from phantomdb.frontends.sql.system.definitions import index_definition, predicate_of, trigger_definition
+from phantomdb.frontends.sql.system.written import default_of, index_part
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Database, Policy, Schema, Table, View
 from phantomdb.query.catalog.references import path_of, relations_from
-from phantomdb.query.catalog.system.definitions import index_definition, predicate_of, trigger_definition
-from phantomdb.query.catalog.system.written import default_of, index_part
 from phantomdb.query.engine.counts import row_count
 from phantomdb.query.functions.text.quoting import quote_ident
 from phantomdb.query.indexes.searchable import searchables

@@ -1,4 +1,4 @@
-"""Reads the tables of pg_catalog and information_schema, by a key where a condition gives one.
+"""Reads virtual tables (catalog/virtual.py), by a key where a condition gives one.
 
     WHERE c.relname = 'item'        the rows of the objects with that name are made, and no others
     ON a.attrelid = c.oid           likewise for each outer row, in a nested loop
@@ -16,14 +16,14 @@ from typing import Any, NamedTuple
 
 from phantomdb.query import context
 from phantomdb.query._ext.rows.row_operators import FunctionRows, Operator
-from phantomdb.query.catalog import system
-from phantomdb.query.catalog.system.table import Values, VirtualTable, grouped
+from phantomdb.query.catalog.virtual import Values, Viewpoint, VirtualRows, grouped
 from phantomdb.query.executors.rows.parts import ROW_COST, Assembly, PhysicalNode, Preparer
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import resolve
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.conditions import conjuncts
 from phantomdb.query.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.query.plugins.services import service
 from phantomdb.query.values import BOOL, OID, REGPROC, TEXT, Kind, Type
 
 OBJECT_ROWS = 10_000.0  # assumed for a table with rows for the objects of schemas
@@ -95,11 +95,11 @@ def _restrictions(condition: plan.Expression, own: frozenset[int]) -> Iterator[_
 
 
 def _best(
-    table: VirtualTable, node: plan.VirtualTable, conditions: Sequence[plan.Expression]
+    table: VirtualRows, node: plan.VirtualTable, conditions: Sequence[plan.Expression]
 ) -> tuple[_Among, str] | None:
     """The restriction to read by, and the name of its key. Without a key, only one by an outer row is of use."""
-    names = {item.column.id: table.columns[item.stored][0] for item in node.columns if item.stored >= 0}
-    own, keys = facts(node).created, list(table.keys)
+    names = {item.column.id: table.names[item.stored] for item in node.columns if item.stored >= 0}
+    own, keys = facts(node).created, table.keys
     found = [among for part in conditions for among in _restrictions(part, own) if among.column.id in names]
     # stored views of earlier releases read a regproc as its name
     found = [among for among in found if not among.column.type.names_object]
@@ -112,9 +112,7 @@ def _best(
 
 def system_table(preparer: Preparer, node: plan.VirtualTable, conditions: Sequence[plan.Expression]) -> PhysicalNode:
     """The rows that meet the conditions."""
-    schema, _, name = node.name.rpartition(".")
-    table, columns = system.find(schema, name), tuple([item.column for item in node.columns])
-    assert table is not None
+    table, columns = service("virtual tables")(node.name), tuple([item.column for item in node.columns])
     positions = [item.stored for item in node.columns]
     among, key = _best(table, node, conditions) or (None, "")
     named = [at for at, column in enumerate(columns) if column.type == REGPROC]
@@ -128,7 +126,7 @@ def system_table(preparer: Preparer, node: plan.VirtualTable, conditions: Sequen
                 evaluation.rows.transaction._has_shown_catalog, catalog = True, evaluation.rows.catalog
             fields = partial(preparer.engine.fields.columns, rows=evaluation.rows)
             now = context.current()
-            rows = method(system.VirtualContext(catalog, now.database, now.user, fields), positions, *more)
+            rows = method(Viewpoint(catalog, now.database, now.user, fields), positions, *more)
             return _with_names(rows, named) if named else rows
 
         def everything(_frame: Sequence[Any]) -> Any:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query.catalog.system.oids import ARRAY, TYPE, oid
 from phantomdb.query.types import Cast, Context, Kind, Type, UserRange
 from phantomdb.query.types.keys import key_format
 from phantomdb.query.types.ranges.data_types import MultirangeType, RangeType, SpanType
+from phantomdb.query.types.user_oids import ARRAY, TYPE, oid
 
 
 def types_of(of_range: UserRange, of_multirange: UserRange) -> tuple[Type, Type]:

@@ -144,7 +144,7 @@ class Regconfig(_BuiltInName):
         return found[0]
 
     def name_of(self, number: int) -> str:
-        from phantomdb.query.catalog.system.oids import id_of
+        from phantomdb.query.types.user_oids import id_of
 
         now = context.current()
         catalog: Any = now.catalog
@@ -154,7 +154,7 @@ class Regconfig(_BuiltInName):
 
 def _own_named(text: str) -> tuple[int, str] | None:
     """Returns the oid and the value of the user's configuration with a name, as the running statement sees it."""
-    from phantomdb.query.catalog.system.oids import oid
+    from phantomdb.query.types.user_oids import oid
 
     now = context.current()
     catalog: Any = now.catalog

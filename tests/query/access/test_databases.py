@@ -3,8 +3,8 @@
 import pytest
 
 import phantomdb
+from phantomdb.frontends.sql.system import activity
 from phantomdb.query.errors import QueryError
-from phantomdb.query.monitoring import views
 from tests.support.tables.notes import ids, state_of
 
 
@@ -79,7 +79,7 @@ def test_a_session_in_a_closed_database_reads_no_definitions(db, query):
 
 
 def test_a_database_in_use_is_dropped_only_by_one_who_may_force_it(db, monkeypatch):
-    monkeypatch.setattr(views, "LEAVING_S", 0)
+    monkeypatch.setattr(activity, "LEAVING_S", 0)
     db.sql("ALTER DATABASE shop OWNER TO bob")
     with db.session("shop") as shop:
         shop.sql("BEGIN; SELECT 1")

@@ -19,9 +19,9 @@ from phantomdb.query.values import INT, INTERVAL, TEXT, Type
 from tests.support.paths import ROOT
 
 CONNECTIVES = {"and", "or", "not"}
-DEFINING = ("query/functions/", "query/types/", "query/system_functions/")
+DEFINING = ("query/functions/", "query/types/", "query/system_functions/", "frontends/sql/functions/")
 # They write a call as SQL, which spells some functions in ways of their own.
-PRINTERS = ("query/catalog/system/expressions.py", "query/explain/expressions.py")
+PRINTERS = ("frontends/sql/system/expressions.py", "query/explain/expressions.py")
 
 
 def texts_in(node: ast.AST, constants: dict[str, ast.expr]) -> Iterator[str]:

@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
+from phantomdb.frontends.sql.system.written import index_part
 from phantomdb.query.catalog.objects import Column, Table, View
-from phantomdb.query.catalog.system.written import index_part
 from phantomdb.query.errors import (
     QueryError,
     ReadOnlyTransaction,
