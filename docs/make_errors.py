@@ -71,11 +71,10 @@ HTTP_TABLE = table(
 
 PAGE = f"""# Errors
 
-Made by `python docs/make_errors.py`; `tests/docs/test_docs.py` fails when it is out of date.
-
 All classes are in `phantomdb.errors`, and all but [a few](#other-classes) derive from `PhantomError`. They can be
 pickled and copied. `code` is stable across releases, so test and log that, not the message. `retry` says whether the
 same call may succeed when it is repeated. A name in brackets is the class that also catches the error.
+`python docs/make_errors.py` writes this page.
 
 ```python
 import phantomdb
@@ -93,8 +92,8 @@ these codes and [some of its own](../guides/graphql-server.md#limits), such as `
 
 ## The store and connections
 
-`path`, `offset` and `errno` are set where a file is involved. [Clients](../guides/clients.md#when-the-server-is-lost)
-says what to do when a server is lost.
+`path`, `offset` and `errno` are set where a file is involved. [Failures](../operations/failures.md#an-unknown-commit)
+says what to do when a commit is unknown.
 
 {OTHERS_TABLE}
 

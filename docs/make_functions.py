@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import re
+import textwrap
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from itertools import groupby
+from itertools import starmap
 from pathlib import Path
 
 from phantomdb.frontends.sql.binding.json.record_sets import POPULATING, TYPING
@@ -12,28 +15,41 @@ from phantomdb.query.functions.registry import FunctionKind, Overload, Pattern
 
 HEAD = """# Functions and operators
 
-Made by `python docs/make_functions.py` from the registry in `query/functions`;
-`tests/docs/test_functions_page.py` fails when it is out of date. Names, arguments and results are PostgreSQL 15's.
-Arguments in brackets may be left out. Each function has one definition, which the row executor calls. **DuckDB**
-says how the vector executor gets the same value: *own*, by a form of DuckDB's that a test compares with the definition,
-or *calls*, by calling the definition for each row, which takes about a microsecond.
+These are PostgreSQL 15's functions, so its manual says what each does. This page lists their signatures and
+[what differs](#differences). Arguments in brackets are optional, and a slash separates alternative types.
+`python docs/make_functions.py` writes the page.
 
-Where we are not PostgreSQL:
+## Differences
 
-- Numerics have PostgreSQL's digits after the point, zeros at the end among them. But a primary key keeps no such zeros
-  of a numeric without a declared scale.
-- Numerics are exact. What the vector executor cannot hold, such as NaN or more than 38 digits, it
-  [leaves to the row executor](../guides/analytics.md#numerics).
-- A date or timestamp is of the years 1 to 9999, or infinite; a time is before 24:00:00.
-- Regular expressions have PostgreSQL's syntax, and take the longest match at a place, or the shortest if their first
-  quantifier is lazy. The latter, or a repeated group, may end elsewhere if alternatives overlap. Where
-  a match can be divided among optional groups or alternatives in several ways, the groups may differ from PostgreSQL's.
-- A match may take until the statement's deadline, without one 10 seconds; then it raises `statement_too_complex`.
-  Neither ^ nor $ nor another constraint may be repeated. `\\s` is what Unicode calls white space, and `\\w` also the
-  marks that stand on a letter.
-- `json` converts to `jsonb` unasked, so the functions of `jsonb` take it too.
-
+- A date or timestamp is of the years 1 to 9999, or infinite, and a time is before 24:00:00.
+- The functions of `jsonb` also take `json`.
+- Regular expressions take the longest match, or the shortest if their first quantifier is lazy. Where alternatives
+  overlap, the groups and the end of a lazy match may differ from PostgreSQL's.
+- In a regular expression, `\\s` is Unicode's white space, `\\w` includes combining marks, and a constraint such as `^`
+  cannot be repeated. Without a `statement_timeout`, a match raises `statement_too_complex` after 10 seconds.
+- Sizes such as `pg_relation_size` are estimates. `pg_*_is_visible` is always true for collations, conversions, operator
+  classes and families, statistics and the objects of text search.
 """
+# The functions whose summary is shown, since PostgreSQL 15 lacks them or gives them another meaning.
+EXPLAINED = """
+    age any_value gen_salt inet_client_addr inet_client_port inet_server_addr inet_server_port pg_acknowledge
+    pg_create_consumer pg_current_xact_id pg_drop_consumer pg_get_replica_identity_index pg_identify_object
+    pg_is_in_recovery pg_is_other_temp_schema txid_current uuid_extract_timestamp uuid_extract_version uuidv4 uuidv7
+    """.split()
+TITLES = {
+    FunctionKind.SCALAR: "Scalar functions",
+    FunctionKind.AGGREGATE: "Aggregates",
+    FunctionKind.WINDOW: "Window functions",
+    FunctionKind.TABLE: "Set-returning functions",
+}
+SHORT_NAMES = {
+    "timestamp with time zone": "timestamptz",
+    "timestamp without time zone": "timestamp",
+    "time with time zone": "timetz",
+    "time without time zone": "time",
+    "double precision": "float8",
+    "bit varying": "varbit",
+}
 
 # What the manual's chapters name, to say what is not there.
 CHAPTERS: dict[str, str] = {
@@ -102,73 +118,84 @@ CHAPTERS: dict[str, str] = {
 }
 # The SQL frontend makes other functions of them: their results have the type of a row.
 BOUND = POPULATING | TYPING
-WHOLE = """Also not there, each as a whole: geometric types (9.11) and XML (9.15). Of the system administration
-functions (9.27) only those in the table are there.
-"""
 
 
 def spelled(pattern: Pattern) -> str:
-    return str(pattern)
+    return re.sub("|".join(SHORT_NAMES), lambda found: SHORT_NAMES[found[0]], str(pattern))
 
 
-def arguments_of(overload: Overload) -> str:
+def arguments_of(overload: Overload) -> tuple[str, ...]:
     first_optional = len(overload.arguments) - overload.optional
     parts = [
         spelled(pattern) if index < first_optional else f"[{spelled(pattern)}]"
         for index, pattern in enumerate(overload.arguments)
     ]
-    return ", ".join(parts) + (", ..." if overload.is_variadic else "")
+    return (*parts, "...") if overload.is_variadic else tuple(parts)
 
 
 def result_of(overload: Overload) -> str:
     if overload.columns:
-        return ", ".join(f"{name} {type_}" for name, type_ in overload.columns)
-    return spelled(overload.result) if isinstance(overload.result, Pattern) else "by the arguments"
+        return f"table({', '.join(f'{name} {spelled(type_)}' for name, type_ in overload.columns)})"
+    return spelled(overload.result) if isinstance(overload.result, Pattern) else "varies"
 
 
-def together(parts: Iterable[str]) -> str:
-    """Each once, in order."""
-    return "; ".join(dict.fromkeys(part or "none" for part in parts))
+def merged(lists: Iterable[tuple[str, ...]]) -> list[tuple[str, ...]]:
+    """Joins the lists of arguments that differ in one position: (a, b) and (a, c) become (a, b/c)."""
+    result = list(dict.fromkeys(lists))
+    for index in range(max(map(len, result))):
+        choices = defaultdict(list)
+        for one in result:
+            choices[one[:index], one[index + 1 :], len(one)] += one[index : index + 1]
+        result = [(*before, *(["/".join(at)] if at else []), *after) for (before, after, _), at in choices.items()]
+    return result
 
 
-def rows() -> Iterator[str]:
-    """One for each name that SQL has, with all its overloads."""
-    offered = (overload for overload in registry.all_overloads() if not overload.is_internal)
-    for (name, kind), group in groupby(offered, lambda overload: (overload.name, overload.kind)):
-        overloads = list(group)
-        how = together("own" if overload.duckdb is not None else "calls" for overload in overloads)
-        cells = (
-            f"`{name}`",
-            together(map(arguments_of, overloads)),
-            together(map(result_of, overloads)),
-            str(kind),
-            "" if kind is FunctionKind.TABLE else how,
-            together(overload.summary for overload in overloads),
-        )
-        yield "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |"
+def entry(name: str, overloads: list[Overload]) -> str:
+    """The signatures of one name, grouped by their results."""
+    by_result = defaultdict(list)
+    for overload in overloads:
+        by_result[result_of(overload)].append(arguments_of(overload))
+    signatures = "; ".join(
+        ", ".join(f"({', '.join(arguments)})" for arguments in merged(lists)) + f": {result}"
+        for result, lists in by_result.items()
+    )
+    return textwrap.fill(
+        name + ("" if name.isidentifier() else " ") + signatures, 120, subsequent_indent="    ", break_on_hyphens=False
+    )
 
 
-def missing() -> Iterator[str]:
-    for chapter, names in CHAPTERS.items():
-        absent = [f"`{name}`" for name in sorted(names.split()) if not registry.overloads(name) and name not in BOUND]
-        yield f"| {chapter} | {', '.join(absent) or 'all are there'} |"
+def title_of(overload: Overload) -> str:
+    if overload.extension:
+        return f"Extension {overload.extension}"
+    return TITLES[overload.kind] if overload.name.isidentifier() else "Operators"
+
+
+def sections() -> Iterator[str]:
+    titled = {title: defaultdict(list) for title in ("Operators", *TITLES.values())}
+    for overload in sorted(registry.all_overloads(), key=lambda one: (one.extension, one.name)):
+        if not overload.is_internal:
+            titled.setdefault(title_of(overload), defaultdict(list))[overload.name].append(overload)
+    for title, by_name in titled.items():
+        yield "\n".join([f"## {title}\n\n```text", *starmap(entry, by_name.items()), "```\n"])
+
+
+def explained() -> Iterator[str]:
+    yield "| function | gives |\n|---|---|"
+    for name in EXPLAINED:
+        yield f"| `{name}` | {'; '.join(dict.fromkeys(one.summary for one in registry.overloads(name)))} |"
+
+
+def missing() -> str:
+    names = sorted(" ".join(CHAPTERS.values()).split())
+    absent = ", ".join(f"`{name}`" for name in names if not registry.overloads(name) and name not in BOUND)
+    return textwrap.fill(
+        f"Missing are the functions of XML, most of those for geometry and administration, and {absent}.", 120
+    )
 
 
 def page() -> str:
-    return "".join(
-        (
-            HEAD,
-            "| function | arguments | result | kind | DuckDB | |\n|---|---|---|---|---|---|\n",
-            "\n".join(rows()),
-            (
-                "\n\n## Not there\n\nOf the functions that the manual's chapters "
-                "name:\n\n| chapter | not there |\n|---|---|\n"
-            ),
-            "\n".join(missing()),
-            "\n\n",
-            WHOLE,
-        )
-    )
+    bound = textwrap.fill(f"There are also {', '.join(f'`{name}`' for name in sorted(BOUND))}.", 120)
+    return "\n".join([HEAD, *explained(), "", missing(), "", *sections(), "## Functions of rows\n", bound, ""])
 
 
 if __name__ == "__main__":

@@ -13,23 +13,17 @@ FOR_USERS = "".join(row for row in Options.table().splitlines(keepends=True) if 
 
 PAGE = f"""# Options
 
-Made by `python docs/make_options.py`; `tests/docs/test_docs.py` fails when it is out of date. On the command line
-`block_cache_bytes` is `--block-cache-bytes`.
+On the command line, `block_cache_bytes` is `--block-cache-bytes`. Options that this page lacks are internal, and may
+change in any release. `python docs/make_options.py` writes the page.
 
 ## A database
 
 Keyword arguments of `phantomdb.open`, and options of `phantomdb serve`. [storage.md](../operations/storage.md) says
 when to change which.
 
-- `partitions` is fixed when a database is made.
-- Options whose default is "as stored" belong to the data. Whoever names one changes it for good: later programs,
-  commands, backups and all nodes of a cluster have that value, until somebody names another. Opening with `read_only`
-  stores nothing. `phantomdb stats` shows them. On a running node, `level_count` and the options of value files take
-  effect at its next start.
-- Options whose default is "a share of `memory_bytes`" together take at most half of
-  [that budget](../operations/memory.md). Queries use as many threads as the container has processors.
-- The others hold for one opening.
-- Options that this page lacks are internal, and may change or go in any release.
+An option holds for one opening, unless its default is "as stored". Naming such an option changes it for later programs,
+backups and all nodes of a cluster, except with `read_only`. `phantomdb stats` shows the stored values. On a running
+node, `level_count` and the options of value files take effect at its next start.
 
 {FOR_USERS}
 ## The server

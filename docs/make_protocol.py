@@ -69,8 +69,6 @@ def methods(start: str, names: object) -> str:
 PAGE = f"""\
 # The protocol of clients
 
-Made by `python docs/make_protocol.py` from the declaration that the server checks each call against.
-
 `phantomdb.connect` sends [MessagePack](https://msgpack.org) over ZeroMQ's [ZMTP 3.1](https://rfc.zeromq.org/spec/37/),
 so any ZeroMQ library can be a client. With `phantomdb serve shop --node-port 8643`:
 
@@ -103,7 +101,7 @@ In the tables, the arguments after a semicolon are optional, and a word like `pu
 variables and the arguments of PyMongo's methods are checked as by `open()`.
 
 Further pages specify [values and errors](protocol-values.md), and [failover and routing](protocol-failover.md).
-`tests/protocol/protocol.json` has whole sessions as bytes.
+`python docs/make_protocol.py` writes this page from the declaration that the server checks each call against.
 
 {table("Sessions")}
 
@@ -175,14 +173,14 @@ that do not fit its signature, get `invalid_argument`.
 `subscribe` is answered with `done` subscription, about; its rows above describe the items. The server answers `item`
 when there is one or the seconds have passed, so a subscription needs its own connection. An answer
 without an item has the position to resume after, at least four times in `retention_s`. Beside an item of `live`, that
-place has the new `about` if DDL has changed the columns. In rows of subscriptions `json` is parsed, a vector is a list
+field has the new `about` if DDL has changed the columns. In rows of subscriptions `json` is parsed, a vector is a list
 and a `tsvector` a text. If a key has a range or an `hstore`, an entry with the table's negated id has the key's types.
 
 {table("Administration")}
 
 {table("Routes")}
 
-These are for [sharded tables](protocol-failover.md#routes).
+These calls are for [sharded tables](protocol-failover.md#routes).
 
 ## Limits
 

@@ -295,7 +295,7 @@ class Database(Resource, SessionMethods):
         return result
 
     def trace(self, provider: TracerProvider | None = None) -> None:
-        """From now on each statement off the fast paths is a span of OpenTelemetry (docs/operations/monitoring.md).
+        """From now on each statement is a span of OpenTelemetry (docs/operations/monitoring.md).
         The default `provider` is the program's global one."""
         from phantomdb.query.activity.backends import Backends
 

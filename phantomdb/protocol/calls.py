@@ -29,7 +29,7 @@ class Greeting(TypedDict, total=False):
     """The argument of `hello`."""
 
     version: Required[Annotated[int, "the highest that the client supports, at least 3"]]
-    key: Annotated[str | None, "a server without keys ignores it"]
+    key: Annotated[str | None, "empty for a server without keys"]
     database: Annotated[str | None, "by default `main`"]
     role: Annotated[str | None, "the session starts [in this role](../guides/access.md)"]
     claims: Annotated[str | dict[str, Any] | None, "as JSON, for policies"]

@@ -25,8 +25,9 @@ def test_page_is_up_to_date() -> None:
 
 
 def test_the_page_names_every_function_but_the_internal_ones() -> None:
-    page = (DOCS / "reference" / "functions.md").read_text("utf-8").replace("\\|", "|")
-    left_out = {overload.name for overload in registry.all_overloads() if f"| `{overload.name}` |" not in page}
+    page = (DOCS / "reference" / "functions.md").read_text("utf-8")
+    listed = set(re.findall(r"^(\S.*?) ?\(", "".join(page.split("```")[1::2]), re.MULTILINE))
+    left_out = {overload.name for overload in registry.all_overloads() if overload.name not in listed}
     assert "must be there" in left_out and "is not null" not in left_out
     assert left_out.isdisjoint(overload.name for overload in registry.all_overloads() if not overload.is_internal)
     in_words = re.compile(r"(is|not) .+|.+ (all|any)|at time zone|between symmetric|similar to")
