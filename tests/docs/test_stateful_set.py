@@ -12,8 +12,8 @@ from pathlib import Path
 
 import httpx
 import pytest
-from phantomdb.core.roles import Role
 
+from phantomdb.query.roles import Role
 from phantomdb.server import keys
 from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
 from tests.support.cluster.hosts import Host, Network, inside, run
