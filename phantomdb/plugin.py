@@ -9,17 +9,7 @@ docs/internals/plans-and-indexes.md those that may change in any release.
 from phantomdb.query._ext.rows.index_search import EntryReader
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Column, Index, Table
-from phantomdb.query.functions.registry import scalar as scalar_function
-from phantomdb.query.indexes.conditions import Condition
-from phantomdb.query.indexes.inverted import Query as TermQuery
-from phantomdb.query.indexes.inverted import TermClass
-from phantomdb.query.indexes.keys import OrderedKeys
-from phantomdb.query.indexes.method import IndexMethod, Part, Ranking, Search
-from phantomdb.query.indexes.operator_classes import OperatorClass, register_operator_class
-from phantomdb.query.indexes.registry import register_index_method
-from phantomdb.query.plans import plan
-from phantomdb.query.plans.builder import Builder
-from phantomdb.query.plugins.interfaces import (
+from phantomdb.query.frontends.interfaces import (
     Connection,
     Conversation,
     Frontend,
@@ -30,6 +20,16 @@ from phantomdb.query.plugins.interfaces import (
     Scram,
     WireFrontend,
 )
+from phantomdb.query.functions.registry import scalar as scalar_function
+from phantomdb.query.indexes.conditions import Condition
+from phantomdb.query.indexes.inverted import Query as TermQuery
+from phantomdb.query.indexes.inverted import TermClass
+from phantomdb.query.indexes.keys import OrderedKeys
+from phantomdb.query.indexes.method import IndexMethod, Part, Ranking, Search
+from phantomdb.query.indexes.operator_classes import OperatorClass, register_operator_class
+from phantomdb.query.indexes.registry import register_index_method
+from phantomdb.query.plans import plan
+from phantomdb.query.plans.builder import Builder
 from phantomdb.query.plugins.services import Inliner, Interpreter, Validator, service
 from phantomdb.query.sessions.session import Session, StalePlan
 from phantomdb.query.types import Cast, DataType

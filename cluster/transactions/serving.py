@@ -12,6 +12,7 @@ from typing import TypeVar
 
 from phantomdb.cluster.faults import STORE_ERRORS
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.searches import answer_search
 from phantomdb.cluster.tasks import Tasks
 from phantomdb.cluster.transactions import messages
 from phantomdb.cluster.transactions.host import AgentHost
@@ -48,7 +49,6 @@ from phantomdb.core.storage.sharding.router import (
     NeedsGrant,
 )
 from phantomdb.core.storage.term import LOST
-from phantomdb.query.indexes.sharding import answer_search
 
 T = TypeVar("T")
 SWEPT_KEY = OUTCOMES  # outcomes of transactions with a snapshot below its value may be gone

@@ -22,8 +22,8 @@ from phantomdb.frontends.graphql.python.types import require_distinct_names
 from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
-from phantomdb.query.access.rights import Rights, rights_of
 from phantomdb.query.catalog.objects import Table
+from phantomdb.query.catalog.rights import Rights, rights_of
 from phantomdb.query.engine import Inherited, QueryEngine
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.planning.field_types import FieldTypes

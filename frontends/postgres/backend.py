@@ -66,7 +66,7 @@ from phantomdb.query.state.partial_commits import note_partial_commit
 
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres.output import Output
-    from phantomdb.query.plugins.interfaces import Host
+    from phantomdb.query.frontends.interfaces import Host
     from phantomdb.query.result import Result, Row
     from phantomdb.query.sessions.session import Session
 

@@ -19,13 +19,13 @@ from phantomdb.query.errors import StatementCancelled
 from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 
 if TYPE_CHECKING:
-    from phantomdb.query.plugins.interfaces import Host
-    from phantomdb.query.plugins.moving import Loss
+    from phantomdb.query.frontends.interfaces import Host
+    from phantomdb.query.frontends.moving import Loss
     from phantomdb.query.sessions.session import Session
 
 
 class PostgresConversation(ConversationFields):
-    """A Conversation of query/plugins/interfaces.py, and a MovingConversation of moving.py there."""
+    """A Conversation of query/frontends/interfaces.py, and a MovingConversation of moving.py there."""
 
     _fatal, _violation, _too_large = PhantomError, ProtocolViolation, LimitExceeded  # the errors of its base
 

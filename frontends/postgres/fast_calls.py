@@ -28,7 +28,7 @@ from phantomdb.query.support.bounded import Bounded
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres.formats import RowFormat
     from phantomdb.frontends.sql.statements import Description
-    from phantomdb.query.plugins.interfaces import Host
+    from phantomdb.query.frontends.interfaces import Host
     from phantomdb.query.sessions.session import Session
 
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096

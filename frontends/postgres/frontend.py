@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.query.plugins.interfaces import Greeting
+from phantomdb.query.frontends.interfaces import Greeting
 
 if TYPE_CHECKING:
-    from phantomdb.query.plugins.interfaces import Conversation, Host
+    from phantomdb.query.frontends.interfaces import Conversation, Host
     from phantomdb.query.sessions.session import Session
 
 SSL_REQUEST, GSS_REQUEST = b"\0\0\0\x08\x04\xd2\x16\x2f", b"\0\0\0\x08\x04\xd2\x16\x30"

@@ -21,7 +21,7 @@ from phantomdb.query.state.notices import warning
 
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres.output import Output
-    from phantomdb.query.plugins.interfaces import Host, Scram
+    from phantomdb.query.frontends.interfaces import Host, Scram
     from phantomdb.query.sessions.session import Session
 
 MAJOR_VERSION, CANCEL_REQUEST = 3, 80877102

@@ -1,4 +1,5 @@
-"""A session that goes on at another node (query/plugins/moving.py): which requests call for that, and what goes along.
+"""A session that goes on at another node (query/frontends/moving.py): which requests call for that, and what goes
+along.
 
 Prepared statements travel as their texts, and are prepared again where they are first used. Portals do not travel, and
 neither do the statements of SQL's PREPARE: a session that has some stays where it is.
@@ -21,15 +22,15 @@ from phantomdb.frontends.postgres.messages import INT32, UINT16
 from phantomdb.frontends.postgres.portals import Definition, Moved, definition_of
 from phantomdb.frontends.sql.statements import Destination, NotLearned, PreparedStatement, Statements
 from phantomdb.query.errors import StatementCancelled
-from phantomdb.query.plugins.moving import INSIDE, MIDDLE, OUTSIDE, Loss
+from phantomdb.query.frontends.moving import INSIDE, MIDDLE, OUTSIDE, Loss
 from phantomdb.query.sessions import moving
 from phantomdb.query.sessions.moving import SettingsImage, TransactionImage
 
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres.backend import Backend
     from phantomdb.query._ext.wire.field_reader import ValueReader
-    from phantomdb.query.plugins.interfaces import Host
-    from phantomdb.query.plugins.moving import Offer
+    from phantomdb.query.frontends.interfaces import Host
+    from phantomdb.query.frontends.moving import Offer
     from phantomdb.query.values import Type
 
 STATEMENTS_MAX = 4  # of the bytes at hand, among which a route is looked for: BEGIN and SET may come first

@@ -23,7 +23,7 @@ from phantomdb.frontends.postgres.portals import definition_of
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres.backend import Backend
     from phantomdb.frontends.sql.statements import Statement, Statements
-    from phantomdb.query.plugins.moving import Loss
+    from phantomdb.query.frontends.moving import Loss
     from phantomdb.query.sessions.session import Session
 
 UNKNOWN = "the node that ran the request was lost; the request may have taken effect, wholly or in part"

@@ -316,6 +316,6 @@ atexit.register(_abandon_all)
 
 
 def _group_work(engine: QueryEngine) -> GroupWork:
-    from phantomdb.query.fragments.definitions import FragmentWork
+    from phantomdb.cluster.fragments.definitions import FragmentWork
 
     return FragmentWork(engine)

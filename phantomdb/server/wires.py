@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.frontends.interfaces import HostedFrontend, WireFrontend
 from phantomdb.query.plugins import frontend
-from phantomdb.query.plugins.interfaces import HostedFrontend, WireFrontend
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service

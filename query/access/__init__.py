@@ -1,6 +1,5 @@
 """Who may read and change what: one set of rules for every language (docs/guides/access.md).
 
-rights.py      what a role may do in one catalog: its grants, and which policies apply to it
 effects.py     whether a statement may write, with the views and policies of any role
 past.py        what a role sees of columns and tables that are gone
 newer_rights.py the newest rules in a transaction whose snapshot stays
@@ -8,10 +7,10 @@ definitions.py which changes of the catalog a role may make; calls.py: what its 
 writers.py     the same for a writer's collections and temporary objects
 owners.py      the owners of new objects, and OWNER TO
 passwords.py   the verifiers of passwords
-privileges.py  the privileges of each kind of object
 usages.py      the grants on types and languages
 revocations.py refuses a REVOKE that would not hold
 roles.py, grants.py   CREATE ROLE, GRANT and the like, as functions of the catalog
 
-It imports the catalog and plans, and knows no session: enforcement/ applies the rules to statements and rows.
+What a role may do in one catalog is in catalog/rights.py, and enforcement/ applies that to statements and rows. This
+room imports the catalog, plans and plugins, and knows no session.
 """

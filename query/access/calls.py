@@ -13,7 +13,6 @@ from typing import TypeGuard
 from msgspec import Struct
 from msgspec.structs import astuple
 
-from phantomdb.query.access.rights import Rights, denied, rights_of
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.dependencies import columns_of, index_columns_of, parts
 from phantomdb.query.catalog.objects import (
@@ -25,6 +24,7 @@ from phantomdb.query.catalog.objects import (
     Table,
 )
 from phantomdb.query.catalog.resolved import ObjectName
+from phantomdb.query.catalog.rights import Rights, denied, rights_of
 from phantomdb.query.catalog.types.domain_values import domains_inside
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.plans import plan

@@ -20,7 +20,6 @@ from msgspec.structs import replace
 from phantomdb.query.access.calls import Call, calls_in, function_of
 from phantomdb.query.access.grant_options import is_change_by
 from phantomdb.query.access.owners import leader_of
-from phantomdb.query.access.rights import Rights, denied, grants_of, kind_of, memberships, not_owner, rights_of
 from phantomdb.query.access.role_changes import RoleCheck
 from phantomdb.query.access.usages import current_usage, declared_types, language_usage, type_usage, usages_in
 from phantomdb.query.catalog import objects
@@ -40,6 +39,7 @@ from phantomdb.query.catalog.objects import (
     View,
 )
 from phantomdb.query.catalog.resolved.holders import with_holders
+from phantomdb.query.catalog.rights import Rights, denied, grants_of, kind_of, memberships, not_owner, rights_of
 from phantomdb.query.catalog.work import Change, CopyCounter, CopyRows, DropRange, RowWork, relations_of
 from phantomdb.query.errors import InsufficientPrivilege
 from phantomdb.query.functions.registry import Volatility, overloads

@@ -7,8 +7,6 @@ from collections.abc import Collection
 from msgspec.structs import replace
 
 from phantomdb.query.access.grant_options import backed, left_of, merged, require_no_circle, without_option
-from phantomdb.query.access.privileges import class_of
-from phantomdb.query.access.rights import grants_of
 from phantomdb.query.access.usages import current_usage, type_usage, with_usage
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.kinds import TYPE_CLASSES
@@ -23,6 +21,8 @@ from phantomdb.query.catalog.objects import (
     SchemaObject,
     Usage,
 )
+from phantomdb.query.catalog.privileges import class_of
+from phantomdb.query.catalog.rights import grants_of
 from phantomdb.query.errors import DependentObjects
 from phantomdb.query.roles import PUBLIC
 

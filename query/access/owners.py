@@ -13,7 +13,6 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from phantomdb.query.access.grant_options import merged
-from phantomdb.query.access.privileges import of_owner
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import (
     DEFAULT_SCHEMA,
@@ -27,6 +26,7 @@ from phantomdb.query.catalog.objects import (
     Sequence,
     View,
 )
+from phantomdb.query.catalog.privileges import of_owner
 from phantomdb.query.roles import OWNER
 from phantomdb.query.types import UserRange
 

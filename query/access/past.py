@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.query.access.rights import denied, rights_of
 from phantomdb.query.catalog.objects import Table
+from phantomdb.query.catalog.rights import denied, rights_of
 from phantomdb.query.roles import AnyRole, Role
 
 if TYPE_CHECKING:

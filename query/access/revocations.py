@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from phantomdb.query.access.rights import is_of_level, kind_of, rights_of
 from phantomdb.query.access.usages import current_usage
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Database, DefaultGrant, Function, Grant, Grantable, Schema, Usage
+from phantomdb.query.catalog.rights import is_of_level, kind_of, rights_of
 from phantomdb.query.errors import InvalidGrantOperation
 from phantomdb.query.roles import BUILT_IN, PUBLIC, Role, role_named
 

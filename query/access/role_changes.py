@@ -14,10 +14,10 @@ from collections.abc import Callable, Collection
 
 from msgspec.structs import replace
 
-from phantomdb.query.access.rights import Rights
 from phantomdb.query.access.roles import drop_role, rename_role
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import RoleDefinition
+from phantomdb.query.catalog.rights import Rights
 from phantomdb.query.errors import InsufficientPrivilege, ReservedName
 from phantomdb.query.roles import BUILT_IN
 

@@ -9,12 +9,12 @@ from msgspec.structs import replace
 from phantomdb.query.access.grant_options import backed
 from phantomdb.query.access.grants import default_grants_of
 from phantomdb.query.access.revocations import require_separable
-from phantomdb.query.access.rights import Rights, kind_of, memberships
 from phantomdb.query.access.usages import usages_in, with_usage
 from phantomdb.query.catalog import names
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.dependencies import NAMED_COUNT
 from phantomdb.query.catalog.objects import Database, Grant, Owned, RoleDefinition, Securable, Table
+from phantomdb.query.catalog.rights import Rights, kind_of, memberships
 from phantomdb.query.errors import (
     DependentObjects,
     DuplicateObject,

@@ -12,9 +12,9 @@ from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import renumbered, transform
 
 if TYPE_CHECKING:
-    from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import View
+    from phantomdb.query.catalog.rights import Rights
     from phantomdb.query.plans.builder import Builder
 
 

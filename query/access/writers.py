@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from phantomdb.query.access.calls import called_functions
-from phantomdb.query.access.rights import Rights, takes_grant
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Database, Table, View
+from phantomdb.query.catalog.rights import Rights, takes_grant
 
 
 def require_definitions(rights: Rights, catalog: Catalog, items: Iterable[object]) -> None:

@@ -125,7 +125,7 @@ class Catalog:
         self.version, self.stored_version, self.new_id = version, version, new_id
         self._extensions: dict[int, dict[str, Extension]] | None = None  # by database; made on first use
         self._listed: dict[int, list[CatalogObject]] = {}  # the databases, roles and schemas, by scope; likewise
-        self.rights: dict[object, Any] = {}  # by role: query/access/rights.py
+        self.rights: dict[object, Any] = {}  # by role: query/catalog/rights.py
         self.newer_rights: NewerRights | None = None
         self.followed: Mapping[int, frozenset[str] | None] = {}  # by consumers: core/storage/consumers.py
         # Those of relations (True) and of other objects. All catalogs that are derived from this one share them.

@@ -23,8 +23,8 @@ from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.storage.timestamps import moment_of
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.query.access.past import lost_columns, withheld_columns
-from phantomdb.query.access.rights import rights_of
 from phantomdb.query.catalog.objects import Table
+from phantomdb.query.catalog.rights import rights_of
 from phantomdb.query.enforcement.rows import masking, row_test
 from phantomdb.query.enforcement.visible_rows import VisibleRows, outdated
 from phantomdb.query.errors import InsufficientPrivilege, QueryError
@@ -33,8 +33,8 @@ from phantomdb.query.tables.changes import RowBatch, RowChange, TransientChange
 from phantomdb.query.tables.rows import HIDDEN, RowTransaction
 
 if TYPE_CHECKING:
-    from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.catalog.rights import Rights
     from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.indexes.keys import Row
 

@@ -23,10 +23,10 @@ from phantomdb.query.access.calls import (
     require_unrevoked,
     require_unrevoked_in_write,
 )
-from phantomdb.query.access.rights import owner_rights, rights_of, takes_grant
 from phantomdb.query.access.writers import require_calls_of_temporary
 from phantomdb.query.catalog.dependencies import index_columns_of, parts
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Policy, StoredExpression, Table, View
+from phantomdb.query.catalog.rights import owner_rights, rights_of, takes_grant
 from phantomdb.query.catalog.views import shown_rows, view_below
 from phantomdb.query.enforcement.values import Lifter, run_values
 from phantomdb.query.errors import InsufficientPrivilege, InvalidObjectDefinition
@@ -41,8 +41,8 @@ from phantomdb.query.roles import AnyRole, Role
 from phantomdb.query.values import BOOL, BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.catalog.rights import Rights
 
 T = TypeVar("T")
 _common_tables = count(1 << 32)  # numbers above those that a binder assigns

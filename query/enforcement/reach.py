@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.query.access.privileges import PRIVILEGES, class_of
-from phantomdb.query.access.rights import (
+from phantomdb.query.catalog.objects import Database, Function, Policy, Schema, Securable, Sequence, Table, View
+from phantomdb.query.catalog.privileges import PRIVILEGES, class_of
+from phantomdb.query.catalog.rights import (
     Rights,
     column_ids,
     grants_of,
@@ -21,7 +22,6 @@ from phantomdb.query.access.rights import (
     predefined_holders,
     rights_of,
 )
-from phantomdb.query.catalog.objects import Database, Function, Policy, Schema, Securable, Sequence, Table, View
 from phantomdb.query.enforcement.guard import Guard
 from phantomdb.query.errors import QueryError
 from phantomdb.query.plans import plan

@@ -18,9 +18,9 @@ from phantomdb.query.values import Kind
 from phantomdb.query.values.casts import caster
 
 if TYPE_CHECKING:
-    from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.catalog.rights import Rights
     from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.planning.routes import Route
 

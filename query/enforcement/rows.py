@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from phantomdb.query._ext.rows.row_changes import set_checks
 from phantomdb.query.access.calls import require_calls_of_writes, require_unrevoked_in_write
-from phantomdb.query.access.rights import Rights, rights_of
 from phantomdb.query.catalog.dependencies import index_columns_of
 from phantomdb.query.catalog.objects import Table
+from phantomdb.query.catalog.rights import Rights, rights_of
 from phantomdb.query.changes.policies import RowChecks, Verdicts
 from phantomdb.query.enforcement.guard import Guard
 from phantomdb.query.errors import (

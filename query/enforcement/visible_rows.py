@@ -14,8 +14,8 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import FeedLost
-from phantomdb.query.access.rights import rights_of
 from phantomdb.query.catalog.objects import Table, View
+from phantomdb.query.catalog.rights import rights_of
 from phantomdb.query.enforcement.guard import Guard
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.execution.guarded import Guarded

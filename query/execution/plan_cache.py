@@ -11,7 +11,7 @@ twice as many after each failure, because the parameters of one run say little a
 Where the best plan depends on the values of parameters, each run takes the variant for its values
 (planning/variants.py), which is a prepared query of its own.
 
-A query of sharded tables has no plan for the row executor if its fragments are better (query/fragments/). It may
+A query of sharded tables has no plan for the row executor if its fragments are better (cluster/fragments/). It may
 have a twin that is confined to one tenant (planning/confinement.py), which the runs take that may.
 """
 
@@ -46,13 +46,13 @@ from phantomdb.query.plans.rewrite import parts_among, walk
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.fragments.asking import DistributedQuery
+    from phantomdb.cluster.planning.confinement import Confinement
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.query.changes.programs import ChangeProgram
     from phantomdb.query.engine import QueryEngine
     from phantomdb.query.execution.guarded import Guarded
     from phantomdb.query.executors.rows.executor import RowPlan
-    from phantomdb.query.fragments.asking import DistributedQuery
-    from phantomdb.query.planning.confinement import Confinement
     from phantomdb.query.planning.statistics import PlannerStatistics
     from phantomdb.query.planning.variants import Deciding
 
@@ -113,7 +113,7 @@ class PreparedQuery(PreparedRun):
             self.query = use_keys(self.query, catalog)
         self.may_have_fragments = False
         if engine.store.engine.has_rules:
-            from phantomdb.query.planning.equalities import with_carried_values
+            from phantomdb.cluster.planning.equalities import with_carried_values
 
             self.query = with_carried_values(self.query, catalog)
             self.may_have_fragments = origin is None
@@ -140,7 +140,7 @@ class PreparedQuery(PreparedRun):
 
     def confine(self) -> None:
         """Prepares the twin for for_run(), if the query can have one."""
-        from phantomdb.query.planning.confinement import confinement_of
+        from phantomdb.cluster.planning.confinement import confinement_of
 
         if (confinement := confinement_of(self.query, self.catalog, self._engine.tables.layouts)) is not None:
             twin = PreparedQuery(self._engine, confinement.query, self.catalog)
@@ -154,7 +154,7 @@ class PreparedQuery(PreparedRun):
         return twin if confinement.holds(core, parameters) else self
 
     def _present(self, version: bytes | None) -> TransactionCore | None:
-        from phantomdb.query.planning.confinement import present
+        from phantomdb.cluster.planning.confinement import present
 
         return present(self._engine.store.engine, version)
 
@@ -250,7 +250,7 @@ class PreparedQuery(PreparedRun):
     def _as_fragments(
         self, rival: RowPlan | None, shared: frozenset[int] = frozenset()
     ) -> DistributedQuery[PreparedQuery] | None:
-        from phantomdb.query.fragments.asking import DistributedQuery, paying_cut
+        from phantomdb.cluster.fragments.asking import DistributedQuery, paying_cut
 
         try:
             parts = paying_cut(self.query, self.catalog, self._engine, rival, shared)

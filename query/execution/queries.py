@@ -418,7 +418,7 @@ class QueryExecutor:
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], part: Part
     ) -> Generator[Result]:
         """Yields, in pieces, the rows that some groups give for the query: see fragments/parts.py."""
-        from phantomdb.query.fragments.parts import results_of
+        from phantomdb.cluster.fragments.parts import results_of
 
         prepared, engine = self.prepared.of(query, rows.catalog), self.session.engine
         is_exact = prepared.is_exact

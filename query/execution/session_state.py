@@ -172,7 +172,7 @@ class SessionState(SessionFields):
         """The search path without the schemas on which the role has no USAGE."""
         if not isinstance(role := self.identity.role, str):
             return self.search_path
-        from phantomdb.query.access.rights import usable_schemas
+        from phantomdb.query.catalog.rights import usable_schemas
 
         return usable_schemas(catalog, role, self.name, self.search_path)
 

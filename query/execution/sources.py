@@ -6,7 +6,7 @@ other rows             as table_reading.py reads them: all, or those in a range 
 AS OF SYSTEM TIME      the same, for an earlier timestamp
 a virtual table        made from the catalog
 a data frame or file   as a stream (query/loading/queried.py)
-rows of other nodes    from a parameter (query/fragments/row_sets.py)
+rows of other nodes    from a parameter (cluster/fragments/row_sets.py)
 """
 
 from __future__ import annotations
@@ -47,9 +47,9 @@ from phantomdb.query.tables.rows import RowTransaction
 if TYPE_CHECKING:
     import pyarrow as pa
 
+    from phantomdb.cluster.fragments.row_sets import RowSet
     from phantomdb.query.execution.plan_cache import PreparedQueries
     from phantomdb.query.executors.vector.lowering.plans import InputTable
-    from phantomdb.query.fragments.row_sets import RowSet
     from phantomdb.query.planning.statistics import PlannerStatistics
 
 SHORT_BYTES = 250  # of a row's texts; with more, a copy costs too much to make it for the first report

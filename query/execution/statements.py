@@ -109,7 +109,7 @@ class Executor(QueryExecutor):
         session, run = self.session, partial(program.run, self, rows, parameters, source)
         changed: int | Sequence[Row] | None = None
         if is_last and program.key_position is not None and session.engine.store.engine.has_rules:
-            from phantomdb.query.fragments.changes import change_in_groups
+            from phantomdb.cluster.fragments.changes import change_in_groups
 
             changed = change_in_groups(self, program, rows, parameters)
         if changed is None:

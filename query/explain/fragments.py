@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from phantomdb.cluster.fragments.planning import gather_name
 from phantomdb.query.explain.trees import ExplainedNode, Tree, of_rows
-from phantomdb.query.fragments.planning import gather_name
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.fragments.asking import DistributedQuery, PreparedFragment
     from phantomdb.query.execution.plan_cache import PreparedQuery
-    from phantomdb.query.fragments.asking import DistributedQuery, PreparedFragment
 
 
 def add_fragments(root: ExplainedNode, query: DistributedQuery[PreparedQuery], tree: Tree) -> None:

@@ -296,7 +296,7 @@ def groups_of(tables: TableStore, table: Table) -> str | None:
     """The groups that a statement on a sharded table asks; None: the table is not sharded."""
     if not tables.store.engine.has_rules:
         return None
-    from phantomdb.query.planning.trips import trips_of
+    from phantomdb.cluster.planning.trips import trips_of
 
     trips = trips_of(tables.store.engine.routing, tables.layouts.of(table))
     return None if trips is None else trips.describe()

@@ -361,7 +361,7 @@ class FieldsCache:
             return table.columns
         inferred, role = self.of(table, rows), context.current().role
         if role is not Role.ADMIN and rows is not None:  # the executors ask with all rows
-            from phantomdb.query.access.rights import rights_of
+            from phantomdb.query.catalog.rights import rights_of
 
             inferred = inferred if rights_of(rows.catalog, role).sees_all(table) else self.declared(table)
         fields = [field for field in inferred if field.name not in (FLEXIBLE_FIELDS, DOCUMENT_COLUMN)]

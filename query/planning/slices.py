@@ -3,7 +3,7 @@
     SELECT name FROM item WHERE price > 5      ... AND id < 250   |   ... AND id >= 250 AND id < 500   |   ...
 
 A range is an ordinary condition, so rights, keys and column copies apply to it as to any other. A bound is a row key.
-A query of sharded tables is first divided by group, into parts (query/fragments/parts.py).
+A query of sharded tables is first divided by group, into parts (cluster/fragments/parts.py).
 """
 
 from __future__ import annotations

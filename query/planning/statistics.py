@@ -428,7 +428,7 @@ def sample_of(
     `most_bytes` is returned whole, in the order of its keys."""
     engine = tables.store.engine
     if engine.has_rules:
-        from phantomdb.query.fragments.samples import sample_in_groups
+        from phantomdb.cluster.fragments.samples import sample_in_groups
 
         if (found := sample_in_groups(engine, table, numbers, core)) is not None:
             return found

@@ -9,7 +9,6 @@ A frontend is a class with a `name` and the interfaces it offers: `session` for 
 from __future__ import annotations
 
 from functools import cache
-from importlib import import_module
 from typing import Any
 
 from phantomdb.query.errors import FeatureNotSupported
@@ -25,14 +24,7 @@ def installed() -> list[str]:
 
 @cache
 def frontend(name: str) -> Any:
-    """A Frontend (interfaces.py). Raises FeatureNotSupported if none of this name is installed, or it is broken."""
+    """A Frontend (query/frontends/). Raises FeatureNotSupported if none of this name is installed, or it is broken."""
     if (found := entry_points.load(GROUP, name, lambda made: made())) is None:
         raise FeatureNotSupported(f'no frontend "{name}" is installed')
     return found
-
-
-def __getattr__(name: str) -> Any:
-    """The interfaces of frontends may be imported from here, too. They are defined a layer above, with sessions."""
-    if name not in ("Connection", "Frontend", "GraphqlResponse", "WireFrontend"):
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module("phantomdb.query.plugins.interfaces"), name)

@@ -13,9 +13,9 @@ from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.support import entry_points
 
 if TYPE_CHECKING:
-    from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Function, StoredExpression, Table, Trigger
+    from phantomdb.query.catalog.rights import Rights
     from phantomdb.query.catalog.virtual import VirtualRows
     from phantomdb.query.context import Configuration
     from phantomdb.query.plans import plan

@@ -10,10 +10,10 @@ from typing import Any
 from msgspec import Struct
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.query.access.rights import rights_of
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.names import MAX_NAME_BYTES
 from phantomdb.query.catalog.objects import Function, FunctionParameter, StoredExpression
+from phantomdb.query.catalog.rights import rights_of
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.functions.python_declarations import TYPES, Declaration
 from phantomdb.query.functions.registry import FunctionKind, Volatility

@@ -18,8 +18,8 @@ from phantomdb.query.plans.rewrite import walk
 from phantomdb.query.tables.rows import RowTransaction, await_visible, cover_validated
 
 if TYPE_CHECKING:
-    from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog, Relation
+    from phantomdb.query.catalog.rights import Rights
     from phantomdb.query.execution.session_state import SessionState
 
 _WRITING = ("update", "delete", "truncate")
@@ -85,7 +85,7 @@ def _with_users(catalog: Catalog, user: Rights | None, relation: Relation) -> It
         return
     named = relation.depends_on
     if not relation.is_invoker:
-        from phantomdb.query.access.rights import owner_rights
+        from phantomdb.query.catalog.rights import owner_rights
 
         user = owner_rights(catalog, relation)
         scans = [part for part in walk(relation.query) if isinstance(part, plan.Scan) and not part.through]

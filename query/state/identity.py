@@ -25,9 +25,9 @@ from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import Isolation
-    from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.catalog.rights import Rights
     from phantomdb.query.state.settings import ExecutorName, Scope, Settings
     from phantomdb.query.state.transaction_state import TransactionState
     from phantomdb.query.support.cancellation import Cancellation
@@ -73,7 +73,7 @@ def require(role: AnyRole, least: Role, what: str) -> None:
 
 
 def _rights_of(catalog: Catalog, role: AnyRole) -> Rights:
-    from phantomdb.query.access.rights import rights_of  # the admin's statements never need it
+    from phantomdb.query.catalog.rights import rights_of  # the admin's statements never need it
 
     return rights_of(catalog, role)
 
@@ -187,7 +187,7 @@ class Identity:
         catalog = self._session.catalog
         if name not in BUILT_IN and name != OWNER and catalog.role(name) is None:
             raise InvalidParameterValue(f'role "{name}" does not exist')
-        from phantomdb.query.access.rights import memberships
+        from phantomdb.query.catalog.rights import memberships
 
         self._require_same_role(catalog, role)
         may_take = role is Role.ADMIN or (

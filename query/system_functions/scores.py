@@ -28,9 +28,9 @@ from phantomdb.query.tables.as_of import begin_at, past_timestamp
 from phantomdb.query.values import BIGINT, DOUBLE, TEXT
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.searches.asking import InGroups
     from phantomdb.query._ext.search.bm25 import ScoredTerm
     from phantomdb.query.execution.session_state import SessionState
-    from phantomdb.query.indexes.sharding.asking import InGroups
     from phantomdb.query.tables.rows import RowTransaction
 
 
@@ -53,7 +53,7 @@ class _Scorer:
         self._field = self._parts.field(self._reader, self._keys, number, name)
         self._groups: InGroups | None = None
         if table.spread_by:
-            from phantomdb.query.indexes.sharding import asking
+            from phantomdb.cluster.searches import asking
 
             self._groups = asking.InGroups(METHOD, index, table)
         self._order = Condition(number, name, (plan.Literal(TEXT, None),), plan.Literal(DOUBLE, None))

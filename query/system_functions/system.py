@@ -57,7 +57,7 @@ def _version() -> str:
 
 def _schemas(with_implicit: bool) -> list[str]:
     """The schemas of the search path that exist, and that the role may use."""
-    from phantomdb.query.access.rights import usable_schemas
+    from phantomdb.query.catalog.rights import usable_schemas
 
     now = context.current()
     catalog: Any = now.catalog

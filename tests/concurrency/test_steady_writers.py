@@ -9,15 +9,15 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.cluster.fragments import changes
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage import transactions
 from phantomdb.core.storage.locks import holder
 from phantomdb.query.execution.statements import Executor
 from phantomdb.query.executors.rows import executor
-from phantomdb.query.fragments import changes
 from phantomdb.query.result import Result
 from phantomdb.query.sessions import runner
-from tests.support.query.fragments import Twins, twins_of
+from tests.support.cluster.fragments import Twins, twins_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.own_store("LocalGroups needs the files of the root")]
 

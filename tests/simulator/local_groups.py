@@ -20,6 +20,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
+from phantomdb.cluster.fragments.answering import fragments_of
+from phantomdb.cluster.searches import answer_search
 from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE, keep_versions, oldest_snapshot
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.messages import ends_locking
@@ -38,8 +40,6 @@ from phantomdb.core.storage.sharding.router import (
 from phantomdb.core.storage.sharding.routing import attach
 from phantomdb.core.storage.store import Store
 from phantomdb.embedded.instance import instance_of
-from phantomdb.query.fragments.answering import fragments_of
-from phantomdb.query.indexes.sharding import answer_search
 from phantomdb.query.planning import foreign_changes
 
 T = TypeVar("T")

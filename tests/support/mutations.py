@@ -384,7 +384,7 @@ MUTATIONS = {
     ),
     # access
     "a grant to any role counts for all": Mutation(
-        "query/access/rights.py",
+        "query/catalog/rights.py",
         "grant.role in self.names and ",
         "",
         "tests/query/access/test_reach.py::test_the_report_says_where_rights_come_from_and_what_passes_them",

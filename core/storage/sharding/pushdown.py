@@ -1,5 +1,5 @@
-"""How work that runs beside the rows reaches the groups: a search of an index (query/indexes/sharding/), or a fragment
-of a plan (query/fragments/). Those packages say what its bytes mean."""
+"""How work that runs beside the rows reaches the groups: a search of an index (cluster/searches/), or a fragment
+of a plan (cluster/fragments/). Those packages say what its bytes mean."""
 
 from __future__ import annotations
 

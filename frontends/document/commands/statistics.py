@@ -25,8 +25,8 @@ from phantomdb.frontends.document.storage.measures import Measures, may_measure,
 from phantomdb.frontends.document.storage.names import find
 from phantomdb.frontends.document.storage.opening import documents_of
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
-from phantomdb.query.access.rights import denied
 from phantomdb.query.catalog.objects import IndexState, Table
+from phantomdb.query.catalog.rights import denied
 from phantomdb.query.roles import Role
 from phantomdb.query.tables.agreement import check_table
 

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from typing import TYPE_CHECKING
 
+from phantomdb.cluster.searches.asking import InGroups
 from phantomdb.frontends.document.commands.arguments import flag, integer
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter, compile_filter
@@ -24,7 +25,6 @@ from phantomdb.frontends.document.values import Document, stored
 from phantomdb.query.indexes.conditions import Condition
 from phantomdb.query.indexes.method import Search
 from phantomdb.query.indexes.registry import method_of
-from phantomdb.query.indexes.sharding.asking import InGroups
 from phantomdb.query.plans import plan
 from phantomdb.query.types.vectors.data_types import Halfvec, Vector
 from phantomdb.query.types.vectors.documents import vector_at, vector_of

@@ -13,8 +13,8 @@ from phantomdb.frontends.document.filters.compiler import Filter
 from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
-from phantomdb.query.access.rights import denied
 from phantomdb.query.catalog.dependencies import index_columns_of
+from phantomdb.query.catalog.rights import denied
 from phantomdb.query.enforcement.rows import GuardedRows, hide_values
 from phantomdb.query.errors import QueryError
 from phantomdb.query.plans import plan

@@ -19,8 +19,8 @@ from phantomdb.frontends.document.storage.opening import documents_of
 from phantomdb.frontends.document.storage.sizes import bson_size
 from phantomdb.frontends.document.storage.tables import document_table
 from phantomdb.query._ext.rows.large_values.reading import stored_size
-from phantomdb.query.access.rights import denied
 from phantomdb.query.catalog.objects import IndexState
+from phantomdb.query.catalog.rights import denied
 from phantomdb.query.engine.counts import counted
 from phantomdb.query.tables.capped import CappedLog
 

@@ -50,8 +50,8 @@ from phantomdb.query.values.outputs import python_rows
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.schema.base import SchemaBase
-    from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.catalog.rights import Rights
     from phantomdb.query.sessions.session import Session
 
 Function = Callable[..., object]

@@ -15,8 +15,8 @@ from phantomdb.frontends.graphql.schema.inputs import Inputs
 from phantomdb.frontends.graphql.schema.lazy import LazySchema
 from phantomdb.frontends.graphql.schema.model import Entity, TypeNames
 from phantomdb.frontends.graphql.schema.routines import Routine
-from phantomdb.query.access.rights import rights_of
 from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.rights import rights_of
 from phantomdb.query.plans import plan
 from phantomdb.query.roles import AnyRole
 from phantomdb.query.support.bounded import Bounded

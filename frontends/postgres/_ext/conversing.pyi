@@ -4,8 +4,8 @@ from phantomdb.frontends.postgres.backend import Backend
 from phantomdb.frontends.postgres.fast_calls import FastCalls
 from phantomdb.frontends.postgres.idling import IdleTimer
 from phantomdb.frontends.postgres.moving import Counterpart
-from phantomdb.query.plugins.interfaces import Host
-from phantomdb.query.plugins.moving import Offer
+from phantomdb.query.frontends.interfaces import Host
+from phantomdb.query.frontends.moving import Offer
 
 STEPS_MAX: int  # of a batch that count as one request
 

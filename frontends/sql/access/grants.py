@@ -25,9 +25,7 @@ from phantomdb.frontends.sql.routines.definitions import KINDS, existing_functio
 from phantomdb.frontends.sql.syntax.parse import names_of, text_of
 from phantomdb.frontends.sql.system.types import oid_of_name
 from phantomdb.query.access.grants import with_default_grants, with_grants_on
-from phantomdb.query.access.privileges import PRIVILEGES, class_of
 from phantomdb.query.access.revocations import require_revoked, require_revoked_by_default
-from phantomdb.query.access.rights import column_ids, denied, grants_of, memberships, rights_of
 from phantomdb.query.access.roles import ADMINS
 from phantomdb.query.access.usages import LANGUAGES, language_usage, type_usage
 from phantomdb.query.catalog.extensions import extensions_with_function
@@ -43,6 +41,8 @@ from phantomdb.query.catalog.objects import (
     Usage,
     View,
 )
+from phantomdb.query.catalog.privileges import PRIVILEGES, class_of
+from phantomdb.query.catalog.rights import column_ids, denied, grants_of, memberships, rights_of
 from phantomdb.query.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,

@@ -41,7 +41,7 @@ from phantomdb.query.values import Composite, Enumeration, Type
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
     from phantomdb.frontends.sql.system.table import VirtualTable
-    from phantomdb.query.access.rights import Rights
+    from phantomdb.query.catalog.rights import Rights
     from phantomdb.query.roles import AnyRole
 
 T = TypeVar("T", bound=SchemaObject)
@@ -125,7 +125,7 @@ class Names:
             return ()
         if self.rights is None:
             return self.search_path
-        from phantomdb.query.access.rights import usable_schemas
+        from phantomdb.query.catalog.rights import usable_schemas
 
         usable = usable_schemas(self.catalog, self.rights.role, self.database.name, self.search_path)
         return usable if self.routine is None else dict.fromkeys((*usable, *self.search_path))
@@ -135,7 +135,7 @@ class Names:
         stored = self.catalog.get(item.id)  # the row type of a table does not tell its owner
         if self.routine is None or not (owner := getattr(stored, "owned_by", "")):
             return True
-        from phantomdb.query.access.rights import rights_of
+        from phantomdb.query.catalog.rights import rights_of
 
         return bool(self.routine.owned_by) and owner in rights_of(self.catalog, self.routine.owned_by).names
 

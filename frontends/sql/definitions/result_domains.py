@@ -14,7 +14,7 @@ from phantomdb.query.types.user_oids import id_of
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
-    from phantomdb.query.access.rights import Rights
+    from phantomdb.query.catalog.rights import Rights
     from phantomdb.query.plans import plan
 
 

@@ -16,12 +16,12 @@ from phantomdb.frontends.sql.system import lookup, oids
 from phantomdb.frontends.sql.system.ownership import current_rights, is_role, quoted, role_oids, role_with_oid
 from phantomdb.frontends.sql.system.types import LISTED_TYPES
 from phantomdb.query import context
-from phantomdb.query.access.privileges import PRIVILEGES
-from phantomdb.query.access.rights import Rights, column_ids, memberships, rights_of, usable_schemas
 from phantomdb.query.access.roles import require_grantable, require_role
 from phantomdb.query.access.usages import language_usage, type_usage
 from phantomdb.query.catalog.catalog import relation_named
 from phantomdb.query.catalog.objects import Securable, Sequence, Table, Usage, View
+from phantomdb.query.catalog.privileges import PRIVILEGES
+from phantomdb.query.catalog.rights import Rights, column_ids, memberships, rights_of, usable_schemas
 from phantomdb.query.errors import InvalidParameterValue, UndefinedColumn, UndefinedObject
 from phantomdb.query.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
 from phantomdb.query.functions.text.quoting import parse_ident

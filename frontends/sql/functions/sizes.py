@@ -12,8 +12,8 @@ from phantomdb.frontends.sql.system import lookup
 from phantomdb.frontends.sql.system.ownership import current_rights
 from phantomdb.query import context
 from phantomdb.query._ext.kernels.numerics import cast_to_integer
-from phantomdb.query.access.rights import denied
 from phantomdb.query.catalog.objects import Database, Table
+from phantomdb.query.catalog.rights import denied
 from phantomdb.query.errors import InvalidParameterValue, UndefinedDatabase
 from phantomdb.query.functions.numbers.long_numbers import to_decimal, to_int
 from phantomdb.query.functions.registry import Like, Volatility, scalar

@@ -160,7 +160,7 @@ def require_execute(binder: BaseExpressionBinder, function: Function) -> None:
     names = binder.queries.names
     needed = [names.rights] if names.routine is None or function.is_definer else []
     if names.routine is not None and names.routine.owned_by:
-        from phantomdb.query.access.rights import rights_of
+        from phantomdb.query.catalog.rights import rights_of
 
         needed.append(rights_of(names.catalog, names.routine.owned_by))
     for rights in filter(None, needed):

@@ -14,8 +14,8 @@ from phantomdb.query.plans.builder import Builder
 from phantomdb.query.plans.rewrite import walk
 
 if TYPE_CHECKING:
-    from phantomdb.query.access.rights import Rights
     from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.catalog.rights import Rights
 
 
 def with_bodies(

@@ -11,8 +11,6 @@ from phantomdb.frontends.sql.system.oids import LANGUAGES, OWNER, OWNER_NAME, SY
 from phantomdb.frontends.sql.system.ownership import acl_items, current_rights, is_role, owner_name, role_oid, role_oids
 from phantomdb.frontends.sql.system.table import Row, VirtualContext, own, table
 from phantomdb.query.access.grants import default_grants_of
-from phantomdb.query.access.privileges import PRIVILEGES
-from phantomdb.query.access.rights import column_ids, grants_of, memberships
 from phantomdb.query.access.roles import ADMINS
 from phantomdb.query.access.usages import type_usage, usages_in
 from phantomdb.query.catalog.kinds import KINDS
@@ -31,6 +29,8 @@ from phantomdb.query.catalog.objects import (
     Table,
     View,
 )
+from phantomdb.query.catalog.privileges import PRIVILEGES
+from phantomdb.query.catalog.rights import column_ids, grants_of, memberships
 from phantomdb.query.context import current
 from phantomdb.query.roles import PREDEFINED, PUBLIC, Role
 from phantomdb.query.types.user_oids import TYPE, oid

@@ -17,10 +17,10 @@ from phantomdb.core.support import stopping
 from phantomdb.core.support.clock import started
 from phantomdb.frontends.sql.system.ownership import role_oids
 from phantomdb.query import context
-from phantomdb.query.access.rights import memberships
 from phantomdb.query.activity import texts
 from phantomdb.query.activity.messages import LockReport, Login, Report, SessionReport, StatementReport
 from phantomdb.query.catalog.objects import Schema
+from phantomdb.query.catalog.rights import memberships
 from phantomdb.query.errors import InsufficientPrivilege, InvalidParameterValue, ObjectInUse
 from phantomdb.query.monitoring import memory, reports
 from phantomdb.query.roles import BUILT_IN, Role

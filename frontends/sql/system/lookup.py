@@ -18,7 +18,6 @@ from phantomdb.frontends.sql.system.types import (
 )
 from phantomdb.query import context
 from phantomdb.query._ext.kernels.numerics import read_int
-from phantomdb.query.access.rights import require_connect, usable_schemas
 from phantomdb.query.catalog.catalog import Catalog, Relation
 from phantomdb.query.catalog.extensions import EXTENSION_OF_TYPE, schemas_of_extensions
 from phantomdb.query.catalog.kinds import TYPE_CLASSES
@@ -34,6 +33,7 @@ from phantomdb.query.catalog.objects import (
     Table,
     View,
 )
+from phantomdb.query.catalog.rights import require_connect, usable_schemas
 from phantomdb.query.errors import (
     FeatureNotSupported,
     InvalidNameSyntax,

@@ -6,8 +6,6 @@ from collections.abc import Iterable
 
 from phantomdb.frontends.sql.system.oids import OWNER, OWNER_NAME, hashed_oid
 from phantomdb.frontends.sql.system.table import VirtualContext
-from phantomdb.query.access.privileges import PRIVILEGES, class_of
-from phantomdb.query.access.rights import Rights, grants_of, rights_of
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import (
     DEFAULT_SCHEMA,
@@ -22,6 +20,8 @@ from phantomdb.query.catalog.objects import (
     Usage,
     View,
 )
+from phantomdb.query.catalog.privileges import PRIVILEGES, class_of
+from phantomdb.query.catalog.rights import Rights, grants_of, rights_of
 from phantomdb.query.context import current
 from phantomdb.query.roles import BUILT_IN, PREDEFINED, PUBLIC, Role
 from phantomdb.query.types.user_oids import id_of, oid

@@ -26,9 +26,9 @@ from msgspec.structs import replace
 from phantomdb.frontends.sql.system.objects import Directory, Selection, directory
 from phantomdb.frontends.sql.system.oids import SYSTEM_TABLES, hashed_oid
 from phantomdb.frontends.sql.system.types import COLUMN_TYPES
-from phantomdb.query.access.rights import require_connect
 from phantomdb.query.catalog.catalog import VERSION_RANDOM_BITS, Catalog
 from phantomdb.query.catalog.objects import Column, Table
+from phantomdb.query.catalog.rights import require_connect
 from phantomdb.query.catalog.virtual import Values, grouped
 from phantomdb.query.values import OID, Kind, Type, Value
 

@@ -28,7 +28,7 @@ class LinkEnd(Sender):
     """The base of Link."""
 
     sent_bytes: int  # of the client, since the last move
-    reached: int  # by the last answer that has ended a request (query/plugins/moving.py); 0 after DATA
+    reached: int  # by the last answer that has ended a request (query/frontends/moving.py); 0 after DATA
     is_partly_answered: bool
     def __init__(self, server: ServerState, connection: socket.socket, framing: Framing) -> None: ...
     def send_frame(self, body: bytes) -> None: ...

@@ -25,6 +25,7 @@ from phantomdb.cluster.control.controller import CALM_TICK_S, Controller
 from phantomdb.cluster.control.membership import CHANGE_S
 from phantomdb.cluster.control.server import Side
 from phantomdb.cluster.faults import PASSING, REASONS
+from phantomdb.cluster.fragments.answering import fragments_of
 from phantomdb.cluster.groups.folders import Folders
 from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.identity import UPGRADE_ADVICE, Identity, packed
@@ -66,7 +67,6 @@ from phantomdb.protocol.errors import NodeRemoved, NumberTaken
 from phantomdb.protocol.questions import ask_once
 from phantomdb.protocol.sockets import shown
 from phantomdb.query.catalog.upkeep import needs_upkeep
-from phantomdb.query.fragments.answering import fragments_of
 from phantomdb.server.backups.in_groups import GroupBackups
 from phantomdb.server.cluster import status
 from phantomdb.server.cluster.comparison import Comparison

@@ -19,12 +19,12 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 import pyarrow as pa
 
+from phantomdb.cluster.fragments.parts import groups_with_parts
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.protocol import flight_sql
 from phantomdb.query.errors import InsufficientPrivilege, InvalidCursorState
 from phantomdb.query.execution.plan_cache import PreparedQuery
-from phantomdb.query.fragments.parts import groups_with_parts
 from phantomdb.query.planning import slices
 from phantomdb.query.plans import plan
 from phantomdb.query.values.parameters import own_values

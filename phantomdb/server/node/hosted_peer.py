@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CommitUnknown, PhantomError
 from phantomdb.query.errors import SessionTerminated
-from phantomdb.query.plugins.moving import MovingConversation
+from phantomdb.query.frontends.moving import MovingConversation
 from phantomdb.server.node.dispatcher import Dispatcher
 from phantomdb.server.node.mongo.peer import Conversation, WirePeer
 
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     import socket
 
     from phantomdb.core.storage.term import Term
-    from phantomdb.query.plugins import interfaces
-    from phantomdb.query.plugins.interfaces import HostedFrontend
+    from phantomdb.query.frontends import interfaces
+    from phantomdb.query.frontends.interfaces import HostedFrontend
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.hosting import NodeHost
     from phantomdb.server.node.server_state import ServerState

@@ -1,4 +1,4 @@
-"""The server as a plug-in's conversation sees it: the Host of query/plugins/interfaces.py."""
+"""The server as a plug-in's conversation sees it: the Host of query/frontends/interfaces.py."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from phantomdb.server.scram import Exchange
 if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
     from phantomdb.query.catalog.objects import Database, RoleDefinition
-    from phantomdb.query.plugins.interfaces import RequestKind, Scram
+    from phantomdb.query.frontends.interfaces import RequestKind, Scram
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.tables.rows import RowTransaction
     from phantomdb.server.admission.client import Client

@@ -27,8 +27,8 @@ from phantomdb.protocol._ext.rounds import EagerPoll, Rounds
 from phantomdb.protocol._ext.sending import RECEIVED_BYTES
 from phantomdb.protocol.frames import is_greeting
 from phantomdb.protocol.sockets import ATTACH_GREETING, ask_whether_alive, peer_user
+from phantomdb.query.frontends.interfaces import FIRST_BYTES, HostedFrontend
 from phantomdb.query.plugins import frontend
-from phantomdb.query.plugins.interfaces import FIRST_BYTES, HostedFrontend
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.admission.client import Origin
 from phantomdb.server.admission.local import is_own_user
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     import ssl
 
     from phantomdb.embedded.database import Database
-    from phantomdb.query.plugins.interfaces import WireFrontend
+    from phantomdb.query.frontends.interfaces import WireFrontend
     from phantomdb.server.cluster.view import Host
     from phantomdb.server.keys import KeyRing
     from phantomdb.server.node.shadows.links import Link, Links

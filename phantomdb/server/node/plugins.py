@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core.errors import PhantomError
     from phantomdb.core.storage.term import Term
-    from phantomdb.query.plugins.interfaces import Connection, WireFrontend
+    from phantomdb.query.frontends.interfaces import Connection, WireFrontend
     from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState

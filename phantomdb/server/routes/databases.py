@@ -16,8 +16,8 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import quote, unquote
 
-from phantomdb.query.access.rights import grants_of, rights_of
 from phantomdb.query.catalog.objects import DEFAULT_DATABASE
+from phantomdb.query.catalog.rights import grants_of, rights_of
 from phantomdb.query.errors import InsufficientPrivilege, UndefinedDatabase, UndefinedSchema
 from phantomdb.query.roles import PUBLIC, AnyRole
 

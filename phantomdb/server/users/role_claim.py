@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.errors import Unauthorized
-from phantomdb.query.access.rights import rights_of
+from phantomdb.query.catalog.rights import rights_of
 from phantomdb.server.users.user import is_users_role
 
 if TYPE_CHECKING:

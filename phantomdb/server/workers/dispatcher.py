@@ -17,8 +17,8 @@ from typing import NamedTuple, Protocol
 
 from phantomdb.core.support.events import READABLE, Waker, new_poller
 from phantomdb.protocol.frames import is_greeting
+from phantomdb.query.frontends.interfaces import HostedFrontend
 from phantomdb.query.plugins import frontend
-from phantomdb.query.plugins.interfaces import HostedFrontend
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.server.node.loop import HOSTED, REST_S, STRANGERS_MAX
 from phantomdb.server.node.server_state import STRANGER_S

@@ -8,7 +8,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.query._ext.rows.row_expressions import RowExpression
 from phantomdb.query._ext.rows.row_operators import Operator
 from phantomdb.query._ext.rows.row_reader import RowReader
-from phantomdb.query.indexes.sharding.group import Group
+from phantomdb.query.indexes.groups import Group
 
 @final
 class EntryReader:

@@ -72,8 +72,8 @@ from phantomdb.query.values import BYTES, Kind
 from phantomdb.query.values.ordering import any_key, compared_by, equated_by
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.planning.trips import Trips
     from phantomdb.core._ext.storage.engine import Engine
-    from phantomdb.query.planning.trips import Trips
 
 MOST_KEYS = 1000  # that a subquery is expected to give, for a branch of an OR to read by
 KEPT_GROUPS = 10  # the assumed number of different keys among stored rows
@@ -299,7 +299,7 @@ class _Scan:
                 )
         self.trips: Trips | None = None
         if preparer.counts_trips and (engine := preparer.engine.store.engine).has_rules:
-            from phantomdb.query.planning.trips import trips_of
+            from phantomdb.cluster.planning.trips import trips_of
 
             self.trips = trips_of(engine.routing, self.layout)
         accesses = candidates(

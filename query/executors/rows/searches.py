@@ -19,13 +19,13 @@ from phantomdb.query.planning.access import candidates, search_candidates
 from phantomdb.query.planning.variants import deciding_parameters
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.planning.trips import Trips
+    from phantomdb.cluster.searches.asking import InGroups
     from phantomdb.query._ext.rows.row_expressions import RowExpression
     from phantomdb.query._ext.rows.row_operators import Operator
     from phantomdb.query._ext.rows.row_reader import RowReader
     from phantomdb.query.executors.rows.parts import Assembly, Preparer
     from phantomdb.query.indexes.access import Access
-    from phantomdb.query.indexes.sharding.asking import InGroups
-    from phantomdb.query.planning.trips import Trips
     from phantomdb.query.plans import plan
     from phantomdb.query.tables.layout import TableLayout
 
@@ -64,7 +64,7 @@ def ranked_scan(
     access = min(accesses, key=lambda access: access.cost)
     details: dict[str, Detail] = {}
     if engine.has_rules:
-        from phantomdb.query.planning.trips import trips_of
+        from phantomdb.cluster.planning.trips import trips_of
 
         if (trips := trips_of(engine.routing, layout)) is not None:
             details["Groups"] = groups_searched(trips, layout, node, access)
@@ -170,7 +170,7 @@ def _searcher(assembly: Assembly, layout: TableLayout, scan: plan.Scan, access: 
     searching: IndexMethod | InGroups = method
     arguments = [(call, assembly.expressions(call.arguments)) for call in calls]
     if layout.table.spread_by and method.searches_in_groups:
-        from phantomdb.query.indexes.sharding import asking
+        from phantomdb.cluster.searches import asking
 
         if tenant := _tenant(layout, scan, access):
             arguments.append((calls[0], assembly.expressions(tenant)))

@@ -17,11 +17,11 @@ from phantomdb.query.plans import plan
 from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.searches.asking import InGroups
     from phantomdb.query._ext.rows.index_search import EntryReader
     from phantomdb.query._ext.search.bm25 import ScoredTerm
     from phantomdb.query.catalog.objects import Table
     from phantomdb.query.indexes.layout import IndexLayout
-    from phantomdb.query.indexes.sharding.asking import InGroups
     from phantomdb.query.indexes.text.search import Field
 
 
@@ -45,7 +45,7 @@ class TextLists:
             return
         self.mapping, self._field = mapping_of(index), fields_of(reader, layout.keys, score)
         if table.spread_by:
-            from phantomdb.query.indexes.sharding import asking
+            from phantomdb.cluster.searches import asking
 
             self._groups = asking.InGroups(METHOD, index, table)
 

@@ -23,7 +23,7 @@ from phantomdb.query.text_search.queries import NOT, Operand, Operator
 if TYPE_CHECKING:
     from phantomdb.query._ext.rows.index_search import EntryReader
     from phantomdb.query._ext.search.postings import Postings
-    from phantomdb.query.indexes.sharding.messages import Counts
+    from phantomdb.query.indexes.groups import Counts
 
 K1, B = 1.2, 0.75  # the usual parameters of BM25
 # What a score that may tell nothing of other rows takes for their counts: texts with a lexeme, texts, and their words.

@@ -38,7 +38,7 @@ class Built(NamedTuple):
 
 
 class GroupWork(Protocol):
-    """query/fragments/definitions.py provides it, since this package knows no executor."""
+    """cluster/fragments/definitions.py provides it, since this package knows no executor."""
 
     def select(
         self, rows: RowTransaction, tables: Sequence[Table], node: plan.Node, columns: Sequence[plan.Column]

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from phantomdb.query.fragments import samples
+from phantomdb.cluster.fragments import samples
 from tests.support.cluster.servers import eventually, spread, status
 from tests.support.cluster.sharded_nodes import Cluster, begin_split, is_over
 

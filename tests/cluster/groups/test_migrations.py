@@ -11,14 +11,14 @@ import pytest
 
 from phantomdb.backups import parts
 from phantomdb.backups.places import Folder
+from phantomdb.cluster.fragments import changes
+from phantomdb.cluster.fragments.definitions import FragmentWork
 from phantomdb.cluster.transactions.router import ClusterRouter
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding import moves
 from phantomdb.core.storage.sharding.copier import Copier
 from phantomdb.query.errors import UniqueViolation
 from phantomdb.query.executors.rows import executor
-from phantomdb.query.fragments import changes
-from phantomdb.query.fragments.definitions import FragmentWork
 from phantomdb.query.tables import sharding, work
 from phantomdb.server.backups import in_groups
 from phantomdb.server.backups.schedule import Schedules

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from tests.support.query.fragments import twins_of
+from tests.support.cluster.fragments import twins_of
 
 EXACT, CUT = datetime(2024, 5, 1, 10, 0, 0, 123_456), datetime(2024, 5, 1, 10, 0, 0, 123_000)  # a driver reads CUT
 TIMES = ["2024-05-01 09:00", "2024-05-01 10:00:00.123456", "2024-05-01 11:00:00.654321"]

@@ -11,7 +11,7 @@ from bson import ObjectId
 
 import phantomdb
 from phantomdb.query.errors import DatatypeMismatch, InsufficientPrivilege, UndefinedColumn, UndefinedFunction
-from tests.support.query.fragments import Twins, twins_of
+from tests.support.cluster.fragments import Twins, twins_of
 
 KEY = ObjectId("65a000000000000000000001")
 VALUES = [*[datetime(2024, 1, day) for day in (10, 15, 20)], "2024-01-21", 7, True, None, KEY, [1, 2]]

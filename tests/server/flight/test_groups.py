@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 import pytest
 
+from phantomdb.cluster.fragments import answering, asking, group
 from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.protocol import flight_sql
-from phantomdb.query.fragments import answering, asking, group
 from phantomdb.query.tables.sharding import shard_tables
 from tests.simulator.local_groups import LocalGroups
-from tests.support.query.fragments import Twins
+from tests.support.cluster.fragments import Twins
 from tests.support.server.protocols import Flight, Server, code_of
 
 pytestmark = pytest.mark.slow

@@ -10,9 +10,9 @@ from phantomdb.frontends.sql.system.expressions import expression_text
 from phantomdb.frontends.sql.system.ownership import current_rights, owner_name
 from phantomdb.frontends.sql.system.table import Row, VirtualContext, own, referring, table
 from phantomdb.frontends.sql.system.types import TYPES, UserType, type_oid
-from phantomdb.query.access.privileges import PRIVILEGES
 from phantomdb.query.catalog.dependencies import used_columns
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Column, Domain, Function, Sequence, Table, View
+from phantomdb.query.catalog.privileges import PRIVILEGES
 from phantomdb.query.catalog.triggers import table_for
 from phantomdb.query.catalog.views import is_updatable
 from phantomdb.query.types import Collation, user_oids

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from phantomdb.core.storage.term import Term
-    from phantomdb.query.plugins.interfaces import HostedFrontend, WireFrontend
+    from phantomdb.query.frontends.interfaces import HostedFrontend, WireFrontend
     from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.server_state import ServerState

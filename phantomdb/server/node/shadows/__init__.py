@@ -3,7 +3,7 @@
     client <--> home: RoutedPeer <-- Link ==== frames ====> ShadowPeer: a shadow of the session, at the leader
 
 Before the first statement of a transaction, the home node looks where that statement's rows are. If another node leads
-them, it hands the session over to its shadow there (query/plugins/moving.py). Its loop then only passes bytes on,
+them, it hands the session over to its shadow there (query/frontends/moving.py). Its loop then only passes bytes on,
 until the shadow hands the session back with the answer that ends the transaction.
 
     frames.py    what two nodes send each other         links.py    which node, and the connections to it

@@ -19,7 +19,7 @@ from phantomdb.server.node.shadows import frames
 if TYPE_CHECKING:
     import socket
 
-    from phantomdb.query.plugins.interfaces import HostedFrontend
+    from phantomdb.query.frontends.interfaces import HostedFrontend
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.shadows.links import Links
 

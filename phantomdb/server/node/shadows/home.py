@@ -20,7 +20,7 @@ from phantomdb.protocol._ext.answering import WAITING_BYTES
 from phantomdb.protocol._ext.relaying import HomeEnd
 from phantomdb.protocol._ext.sending import STREAMED_BYTES
 from phantomdb.query.errors import SessionTerminated
-from phantomdb.query.plugins.moving import INSIDE, OUTSIDE, Loss
+from phantomdb.query.frontends.moving import INSIDE, OUTSIDE, Loss
 from phantomdb.server.delivery import Delivery
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import Conversation
@@ -30,8 +30,8 @@ from phantomdb.server.node.shadows.frames import DATA
 if TYPE_CHECKING:
     import socket
 
-    from phantomdb.query.plugins.interfaces import HostedFrontend
-    from phantomdb.query.plugins.moving import Counterpart
+    from phantomdb.query.frontends.interfaces import HostedFrontend
+    from phantomdb.query.frontends.moving import Counterpart
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.shadows.links import Link, Links
 

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CorruptionError
 from phantomdb.query.errors import SessionTerminated
+from phantomdb.query.frontends.moving import Counterpart, MovingConversation
 from phantomdb.query.plugins import frontend
-from phantomdb.query.plugins.moving import Counterpart, MovingConversation
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import Conversation
 from phantomdb.server.node.shadows import frames

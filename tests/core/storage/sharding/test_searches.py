@@ -10,13 +10,13 @@ import pytest
 from msgspec import msgpack
 
 import phantomdb
+from phantomdb.cluster.searches import answering, asking
+from phantomdb.cluster.searches.messages import Attachment, Request, Task
 from phantomdb.core._ext.sharding.batches import encode_range
 from phantomdb.core.storage.sharding import pushdown
 from phantomdb.core.storage.sharding.messages import Read, encode_request, join
 from phantomdb.core.storage.sharding.router import MustWait
 from phantomdb.errors import InvalidArgument, RetryableConflict
-from phantomdb.query.indexes.sharding import answering, asking
-from phantomdb.query.indexes.sharding.messages import Attachment, Request, Task
 from tests.simulator.local_groups import LocalGroups
 from tests.support import vectors
 from tests.support.indexes import by_index, column

@@ -14,10 +14,10 @@ import pytest
 from pymongo.errors import OperationFailure
 
 import phantomdb
+from phantomdb.cluster.searches import answering
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.errors import InsufficientPrivilege, QueryError, RetryableConflict
 from phantomdb.frontends.document.storage.documents import PlainDocuments
-from phantomdb.query.indexes.sharding import answering
 from phantomdb.query.tables.sharding import shard_tables
 from tests.simulator.local_groups import LocalGroups
 from tests.support.documents.searches import DYNAMIC, SCORE, clause, ids, near, scores, text, vector_index

@@ -1,0 +1,1 @@
+"""What a frontend implements, and what a server offers it. phantomdb.plugin publishes these. It imports sessions."""
