@@ -51,6 +51,9 @@ class RemoteTerm(Term):
     def catch_up(self) -> None:
         self._transactions.catch_up()
 
+    def announce(self, number: int) -> None:
+        self.table.announce(number)
+
     def add_claimant(self, holder: AdvisoryHolder) -> bool:
         if not self.token:
             if self._root.raft.members.format < FORMAT_OF_CLAIMS or not self.link.ask(messages.KEEP, self.link.session):

@@ -10,7 +10,6 @@ from typing import TypeVar
 from phantomdb.cluster import tasks
 from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.groups.map import GroupMap
-from phantomdb.cluster.locks.remote import RemoteTerm
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.coordinator import Attempt
 from phantomdb.cluster.transactions.leadership import Leadership
@@ -112,8 +111,7 @@ class ClusterRouter:
     def _announce(self, holder: int) -> None:
         """Tell the root's leader the number, if it is that of a transaction of this node. Whoever meets the
         transaction's intents waits for that number there."""
-        if isinstance(term := self._root.store.term, RemoteTerm):
-            term.table.announce(holder)
+        self._root.store.term.announce(holder)
 
     def give_back(self, given: Return, groups: Sequence[int]) -> None:
         self._announce(given.successor)

@@ -32,7 +32,7 @@ def copy_to_folder(
     *,
     link: bool = False,
 ) -> None:
-    """Creates a database at `path`; see Database.checkpoint."""
+    """Creates a database at `path`; see Store.checkpoint."""
     files, target = files_of_copies(store), os.path.abspath(os.fspath(path))
     with store.use(), _held(store, as_of) as snapshot, building(files, target):
         _copy(store, files, target, since, snapshot, link=link)

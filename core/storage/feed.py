@@ -1,4 +1,4 @@
-"""watch(): the change feed for programs."""
+"""The change feed: the commits of one keyspace, in their order."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ if TYPE_CHECKING:
 
 MOST_BATCH_BYTES = 2 << 30  # of one commit, in memory: five million small rows
 ROWS_PREFIX = 0x74  # the only keyspace with a feed whose keys may lie in groups
-ID_BYTES = 4  # of a table or index, at the beginning of its keys there
-LARGE_VALUES = 1 << 31  # in an id: the table's large values, and the marks of its order of writes
+ID_BYTES = 4  # of an area, at the beginning of its keys there
+LARGE_VALUES = 1 << 31  # in an id: the area's large values, and the marks of its order of writes
 WHOLE_BYTES = 64 << 10  # of a batch, below which it costs more to ask what is wanted than to read it
 WAIT_MS = 200  # longest wait without the GIL, so that Ctrl-C takes effect
 
-# Called with a timestamp, it names the tables whose changes the reader needs up to there; None: all.
+# Called with a timestamp, it names the areas whose changes the reader needs up to there; None: all.
 Wanted = Callable[[int], Collection[int] | None]
 
 
@@ -65,12 +65,6 @@ class RemoteLog(Protocol):
     def remote_feed(self, prefix: int, from_ts: int | None, most_batch_bytes: int, wanted: Wanted) -> Feed: ...
 
 
-def watch(store: Store, prefix: int, from_ts: int | None, timeout_s: float | None) -> Iterator[Batch]:
-    """Batches after `from_ts` (None: after now) in commit order; see Database.watch. The feed is complete from this
-    call on, not only from the first next()."""
-    return batches_of(open_feed(store, prefix, from_ts), timeout_s)
-
-
 def open_feed(
     store: Store,
     prefix: int,
@@ -80,8 +74,8 @@ def open_feed(
     wanted: Wanted = lambda _until: None,
     prefixes: Container[bytes] | None = None,
 ) -> Feed:
-    """A cursor before the first batch after `from_ts`, with the same meaning as in watch(). It may leave out the
-    changes of tables that are not `wanted`, and of those whose id is not among `prefixes` when a batch is read."""
+    """A cursor before the first batch after `from_ts` (None: after now). It may leave out the changes of the areas of
+    keys that are not `wanted`, and of those whose id is not among `prefixes` when a batch is read."""
     store.check_usable()
     most_batch_bytes = most_batch_bytes or MOST_BATCH_BYTES
     if isinstance(store, RemoteLog):
@@ -97,14 +91,14 @@ def open_feed(
 
 
 class _WantedIds:
-    """The ids under which the wanted tables keep their rows and what belongs to them, and the id 0 of signs."""
+    """The ids under which the wanted areas keep their keys and what belongs to them, and the id 0 of signs."""
 
     def __init__(self, store: Store, wanted: Wanted) -> None:
         self._engine, self._wanted = store.engine, wanted
 
     def __contains__(self, prefix: object) -> bool:
         number = int.from_bytes(cast("bytes", prefix), "big") & ~LARGE_VALUES
-        return not number or (tables := self._wanted(self._engine.visible_timestamp)) is None or number in tables
+        return not number or (areas := self._wanted(self._engine.visible_timestamp)) is None or number in areas
 
 
 def _own_cursor(

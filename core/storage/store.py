@@ -1,5 +1,8 @@
-"""Store: one node's database, from its opening to its end.
+"""The store: an ordered map from bytes to bytes with transactions, snapshots and a change feed, from its opening to
+its end. core/__init__.py shows a program that uses it.
 
+transactions.py      KeyTransaction, and the repetition of one that has met a conflict
+feed.py              Feed, which returns the commits in their order
 store_files.py       the engine (Cython) that commits and reads, the manifest, and the tree of tables
 background.py        threads that schedule and run flushes, compactions and log upkeep
 ingest.py            sorted pairs, and transactions that exceed their memory, become tables at once
@@ -7,35 +10,46 @@ ingest.py            sorted pairs, and transactions that exceed their memory, be
 
 from __future__ import annotations
 
+import atexit
 import contextlib
+import errno
 import os
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
-from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.errors import ClockWasAhead, NodeFolder, PhantomError
+from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
+from phantomdb.core.errors import ClockWasAhead, InvalidArgument, NodeFolder, PhantomError, StorageError, note_exit
 from phantomdb.core.storage import picker, stored_options
 from phantomdb.core.storage.background import Background
-from phantomdb.core.storage.file_names import API_KEYS, COLUMN_COPIES, OPTIONS
-from phantomdb.core.storage.limits import FORMAT_VERSION
+from phantomdb.core.storage.file_names import API_KEYS, COLUMN_COPIES, CURRENT, MEMORY, OPTIONS
+from phantomdb.core.storage.limits import FORMAT_VERSION, KV_PREFIX
 from phantomdb.core.storage.options import STORED, Options, StoredValue
 from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.core.storage.store_files import StoreFiles
 from phantomdb.core.storage.stored_options import StoredOptions
-from phantomdb.core.storage.timestamps import LOGICAL_BITS
+from phantomdb.core.storage.timestamps import LOGICAL_BITS, AsOf, timestamp_of
+from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, KeyTransaction, run
 from phantomdb.core.storage.tree import Tree
 from phantomdb.core.support import clock, machine
+from phantomdb.core.support.standard_files import hold_standard_files
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.sstable.table import TableHandle
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.storage.feed import Batch, Feed
+    from phantomdb.core.storage.memory_disk import MemoryDisk
     from phantomdb.core.storage.shared_threads import SharedThreads
+    from phantomdb.core.storage.verification import Progress
+
+T = TypeVar("T")
 
 ABANDON_S = 5.0  # how long the interpreter's exit waits for long calls
 _SECOND = 1000 << LOGICAL_BITS
+_NOT_WRITABLE = {errno.EACCES, errno.EPERM, errno.EROFS}
 
 
 def commit_clock_ts() -> int:
@@ -44,11 +58,13 @@ def commit_clock_ts() -> int:
 
 
 class Store(StoreFiles):
-    """An open database. `allowed_format` returns the newest format of a folder that all nodes of its cluster read."""
+    """An open store, from open(). All threads may share it. It lasts until close() or the end of the program.
+
+    `allowed_format` returns the newest format of a folder that all nodes of its cluster read."""
 
     shared_threads: SharedThreads | None = None  # None: it has background threads of its own
 
-    is_in_memory = False  # opened as :memory:, so the paths that a program names lie on another file system
+    _memory_disk: MemoryDisk | None = None  # its own, if it was opened as :memory:
     key_names: Callable[[], list[str]] = list  # a server sets it: the users that it knows beside the roles
     keys_folder: str | None = None  # where the API keys are, if not with the other files
 
@@ -58,6 +74,42 @@ class Store(StoreFiles):
     has_workers = False  # so has it, or has had since the opening
 
     allowed_format: Callable[[], int] = staticmethod(lambda: FORMAT_VERSION)
+
+    @classmethod
+    def open(cls, path: str | os.PathLike[str], options: Options | None = None) -> Store:
+        """Opens the store in the folder `path`, and creates it if there is none. A folder that is not writable opens
+        for reading only. ":memory:" is a new store without files. Raises DatabaseLocked if the folder is open already,
+        CorruptionError and NewerFormat."""
+        text, options, disk = os.fsdecode(path), options or Options(), None
+        if text.startswith(MEMORY):
+            from phantomdb.core.storage.memory_disk import MemoryDisk
+
+            files = MemoryDisk() if options.file_system is None else options.file_system  # a copy brings its own
+            if isinstance(files, MemoryDisk):
+                disk, path, options = files, f"/{text}", replace(options, file_system=files)
+        if options.file_system is None:
+            if not text:
+                raise InvalidArgument('a folder is expected; "." is the current one')
+            if text.startswith("~") and not os.path.exists(text):
+                raise InvalidArgument(f'"{text}": only a shell expands ~; use os.path.expanduser()')
+        hold_standard_files()
+        store = cls._writable_or_not(path, options)
+        store._memory_disk = disk
+        _opened.add(store)
+        return store
+
+    @classmethod
+    def _writable_or_not(cls, path: str | os.PathLike[str], options: Options) -> Store:
+        if not options.read_only:
+            try:
+                return cls(path, options)
+            except StorageError as error:
+                is_protected = error.errno in _NOT_WRITABLE and options.file_system is None
+                if not (is_protected and os.path.exists(os.path.join(path, CURRENT))):
+                    raise
+        from phantomdb.core.storage.read_only import ReadOnlyStore
+
+        return ReadOnlyStore(path, options)
 
     def _open(self, options: Options) -> None:
         self.stored = stored_options.read(self.file_system, self.directory)
@@ -103,6 +155,11 @@ class Store(StoreFiles):
         """For subclasses: the engine is there, and no version has been given up yet."""
 
     @property
+    def is_in_memory(self) -> bool:
+        """Whether it was opened as :memory:, so that the paths that a program names lie on another file system."""
+        return self._memory_disk is not None
+
+    @property
     def is_shared(self) -> bool:
         """Whether other processes run statements on this database too."""
         return self.has_workers or self.replica is not None
@@ -111,6 +168,46 @@ class Store(StoreFiles):
     def is_sharded(self) -> bool:
         """Whether this is the root of a cluster that has groups."""
         return (routing := self.engine.routing) is not None and bool(routing.router.owners())
+
+    # ---------------------------------------------------------------- keys and values
+
+    @cached_property
+    def kv(self) -> KeySpace:
+        """The program's keys. Each call is a transaction of its own."""
+        return KeySpace(self.engine, KV_PREFIX)
+
+    def transaction(self, *, isolation: Isolation = "serializable") -> KeyTransaction:
+        """Begins a transaction, whose `kv` has the program's keys. Its `with` block commits it."""
+        return KeyTransaction(self, KV_PREFIX, isolation)
+
+    def run(
+        self,
+        function: Callable[[KeyTransaction], T],
+        *,
+        isolation: Isolation = "serializable",
+        timeout_s: float = RUN_TIMEOUT_S,
+    ) -> T:
+        """Calls `function` in a transaction and commits. After a conflict it begins again, for up to `timeout_s`."""
+        return run(lambda age: KeyTransaction(self, KV_PREFIX, isolation, age), function, timeout_s=timeout_s)
+
+    def snapshot(self, as_of: AsOf = None) -> Snapshot:
+        """A read-only view of the keys as they are now, or as of an earlier time inside the retention window."""
+        timestamp = timestamp_of(as_of)
+        if timestamp and not isinstance(as_of, int):
+            self.check_timestamp(timestamp)
+        return self.kv.snapshot_at(timestamp)
+
+    def feed(self, from_ts: int | None = None) -> Feed:
+        """A cursor over the commits after `from_ts`, by default after now. The caller closes it."""
+        from phantomdb.core.storage.feed import open_feed
+
+        return open_feed(self, KV_PREFIX, from_ts)
+
+    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Batch]:
+        """Follows feed(), which is complete from this call on. It ends after `timeout_s` without a commit."""
+        from phantomdb.core.storage.feed import batches_of
+
+        return batches_of(self.feed(from_ts), timeout_s)
 
     # ---------------------------------------------------------------- options that are stored with the data
 
@@ -239,6 +336,25 @@ class Store(StoreFiles):
         with self.use():
             self.control.sync_commits()
 
+    def checkpoint(
+        self,
+        path: str | os.PathLike[str],
+        since: str | os.PathLike[str] | None = None,
+        as_of: AsOf = None,
+        link: bool = False,
+    ) -> None:
+        """Copies the store, as it is now or was at `as_of`, into a new or empty folder, and checks the copy. It shares
+        files with the earlier copy `since`, or with `link`, unchecked, with this store."""
+        from phantomdb.core.storage.copying import copy_to_folder
+
+        copy_to_folder(self, path, since, as_of, link=link)
+
+    def verify(self, progress: Progress | None = None) -> dict[str, int]:
+        """Checks every byte of the files, and returns counts of what it has read. Raises CorruptionError."""
+        from phantomdb.core.storage.verification import verify_store
+
+        return verify_store(self, progress)
+
     def stats(self) -> dict[str, Any]:
         """Returns the current statistics: sizes by level, amplification, memory, counters."""
         with self.use(), self.mutex:
@@ -280,12 +396,24 @@ class Store(StoreFiles):
 
     # ---------------------------------------------------------------- the end
 
+    def __enter__(self) -> Self:
+        self.check_usable()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
     def close(self) -> None:
         """Flushes, stops the threads and closes all files. Calls in progress end first; later ones raise
         DatabaseClosed. Calling it again is harmless, and continues a close that Ctrl-C has interrupted. In a forked
         child it does nothing."""
         if self.engine.in_child:
             return
+        self._flush_and_release()
+        if self._memory_disk is not None:
+            self._memory_disk.clear()
+
+    def _flush_and_release(self) -> None:
         with self._closing:
             if self._is_released:
                 return
@@ -318,3 +446,14 @@ class Store(StoreFiles):
                 self.background.stop()
                 with contextlib.suppress(PhantomError):  # nobody is left to handle it
                     self._release(False)
+
+
+_opened: weakref.WeakSet[Store] = weakref.WeakSet()
+
+
+@atexit.register
+def _abandon_all() -> None:
+    """Runs after the handlers of the store's users, since those import this module first."""
+    note_exit()
+    for store in list(_opened):
+        store.abandon()

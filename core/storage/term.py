@@ -66,6 +66,9 @@ class Term:
     def catch_up(self) -> None:
         """Waits until a new snapshot sees all that was committed before. A leader has nothing to do for that."""
 
+    def announce(self, number: int) -> None:
+        """Makes a transaction of this node known where others wait for its end. A leader knows its own."""
+
     def add_claimant(self, holder: AdvisoryHolder) -> bool:
         """Returns whether the holder's locks will be claimed in the next term. A leader's are not. Raises NotLeader."""
         if self.is_remote:

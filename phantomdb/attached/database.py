@@ -11,10 +11,11 @@ from phantomdb.attached import messages
 from phantomdb.attached.activity import AskingOwner
 from phantomdb.attached.sequences import WorkerSequences
 from phantomdb.attached.store import AttachedStore
+from phantomdb.core.storage.file_names import MEMORY
 from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.embedded.database import Database
-from phantomdb.embedded.instance import MEMORY, Use, use_alone
+from phantomdb.embedded.instance import Use, use_alone
 from phantomdb.query.support.signatures import like
 
 Path = str | os.PathLike[str]
@@ -41,9 +42,6 @@ class AttachedDatabase(Database):
 
     def _begin_use(self, path: str | os.PathLike[str], options: Options | None) -> Use:
         return use_alone(self.attached_store)
-
-    def _verify_files(self, progress: Callable[[str, int, int], None] | None) -> dict[str, int]:
-        return self.attached_store.link.call(messages.VERIFY, True)
 
     @like(Database.checkpoint)
     def checkpoint(self, path: Path, since: Path | None, as_of: AsOf, link: bool) -> None:

@@ -123,7 +123,7 @@ class Owner:
         session.handlers.serve(messages.RAISE_FORMAT, self._raise_format)
         session.handlers.serve(messages.LOG_START, self._log_start)
         session.serve_long(messages.MAINTAIN, self._maintain)
-        session.serve_long(messages.VERIFY, lambda _: self._database._verify_files(None))
+        session.serve_long(messages.VERIFY, lambda _: self._database.store.verify())
         session.serve_long(messages.CHECKPOINT, lambda request: self._database.checkpoint(*request))
         if self._store.replica is None:  # else they count as a follower does
             self._sequences.serve(session.handlers)

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.feed import Feed, Wanted
+    from phantomdb.core.storage.verification import Progress
     from phantomdb.query._ext.search.pieces import PieceCache
 
 DESCRIPTOR_COUNT = 5  # that follow the Welcome
@@ -210,6 +211,9 @@ class AttachedStore(Store):
 
     def sync(self) -> None:
         self.link.call(messages.MAINTAIN, "sync")
+
+    def verify(self, progress: Progress | None = None) -> dict[str, int]:
+        return self.link.call(messages.VERIFY, True)
 
     def stats(self) -> dict[str, object]:
         """Returns the owner's statistics, with the cache and the reads of this process."""

@@ -41,7 +41,7 @@ def main() -> None:
     # Here, not above: typer and rich take longer to load than everything else of the package.
     from phantomdb.cli.app import app
     from phantomdb.core.errors import PhantomError
-    from phantomdb.embedded.standard_files import hold_standard_files
+    from phantomdb.core.support.standard_files import hold_standard_files
 
     hold_standard_files()
     for name in ("stdin", "stdout", "stderr"):

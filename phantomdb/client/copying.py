@@ -12,11 +12,10 @@ from phantomdb.client.files import download_part
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.storage.building import building
-from phantomdb.core.storage.file_names import API_KEYS, is_ours
+from phantomdb.core.storage.file_names import API_KEYS, MEMORY, is_ours
 from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.permissions import private_file
 from phantomdb.embedded.database import Database
-from phantomdb.embedded.instance import MEMORY
 from phantomdb.protocol.answers import Written
 from phantomdb.query.support.signatures import take_defaults
 

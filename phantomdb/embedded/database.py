@@ -13,7 +13,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument
 from phantomdb.core.storage.file_names import MEMORY
 from phantomdb.core.storage.limits import KV_PREFIX
-from phantomdb.core.storage.timestamps import AsOf, timestamp_of
+from phantomdb.core.storage.timestamps import AsOf
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, TransactionKeyValue, run
 from phantomdb.core.support.blocks import enclosing
 from phantomdb.core.support.resource import Resource
@@ -72,10 +72,7 @@ class KeyValue(Resource, KeySpace):
     def snapshot(self, as_of: AsOf = None) -> Snapshot:
         """A read-only view of the keys as they are now, or as of an earlier time inside the retention window."""
         self._require(Role.READER)
-        timestamp = timestamp_of(as_of)
-        if timestamp and not isinstance(as_of, int):
-            self._use.instance.store.check_timestamp(timestamp)
-        return self.snapshot_at(timestamp)
+        return self._use.instance.store.snapshot(as_of)
 
     def compact(self) -> None:
         """Merges everything into the bottom level."""
@@ -329,10 +326,8 @@ class Database(Resource, SessionMethods):
         `since` has are shared with that one. With `link` the files are shared with the database by hard links, and not
         checked: that is quick at any size, but no protection against a bad disk. A database in memory is saved to the
         disk in this way."""
-        from phantomdb.core.storage.copying import copy_to_folder
-
         self._instance.give_back_numbers()  # or the sequences of the copy would skip what is reserved here
-        copy_to_folder(self.store, path, since, as_of, link=link)
+        self.store.checkpoint(path, since, as_of, link)
 
     def copy(
         self, /, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
@@ -360,7 +355,7 @@ class Database(Resource, SessionMethods):
     def verify(self, progress: Callable[[str, int, int], None] | None = None) -> dict[str, int]:
         """Checks every byte of the table and value files, and that the indexes of tables agree with their rows.
         CorruptionError names the first damage."""
-        counts = self._verify_files(progress)
+        counts = self.store.verify(progress)
         if any(True for _ in KeySpace(self.store.engine, CATALOG_PREFIX).scan(None, None, False, 1)):
             from phantomdb.query import context
             from phantomdb.query.tables.agreement import check_tables
@@ -368,11 +363,6 @@ class Database(Resource, SessionMethods):
             with self._transaction_at(0, "snapshot") as transaction, context.use(self.queries.background_context()):
                 counts.update(check_tables(self.queries.tables.rows(transaction)))
         return counts
-
-    def _verify_files(self, progress: Callable[[str, int, int], None] | None) -> dict[str, int]:
-        from phantomdb.core.storage.verification import verify_store
-
-        return verify_store(self.store, progress)
 
     def ingest(self, pairs: Iterable[tuple[bytes, bytes]]) -> int:
         """Adds sorted, distinct (key, value) pairs directly as table files, bypassing log and memtable, and returns

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import atexit
 import contextlib
-import errno
 import os
 import re
 import sys
@@ -20,48 +19,31 @@ from dataclasses import fields, replace
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError, StorageError, note_exit
-from phantomdb.core.storage.file_names import CURRENT
-from phantomdb.core.storage.file_names import MEMORY as MEMORY  # noqa: PLC0414
-from phantomdb.core.storage.limits import KV_PREFIX
+from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError, note_exit
+from phantomdb.core.storage.file_names import MEMORY
 from phantomdb.core.storage.options import STORED, Options
 from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support import machine
-from phantomdb.embedded.standard_files import hold_standard_files
 from phantomdb.query.catalog.upkeep import needs_upkeep
 from phantomdb.query.roles import Role
 from phantomdb.query.support.shortcuts import Shortcuts
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.memory_disk import MemoryDisk
     from phantomdb.query.engine import QueryEngine
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.tables.work.in_groups import GroupWork
 
-_NOT_WRITABLE = {errno.EACCES, errno.EPERM, errno.EROFS}
 _ADDRESS = re.compile(r"(?>.*?://).*|[\w.-]+:\d+")
-OpenStore = Callable[["str | os.PathLike[str]", Options], Store]
 
 
 class Instance:
     """An open store and the state that its sessions share. The sessions of threads refer to it, not to a Use: they are
     in reference cycles, and would keep the database open until the garbage collector runs."""
 
-    def __init__(self, path: str | os.PathLike[str], options: Options, open_store: OpenStore = Store) -> None:
-        self._requested_options, self.shortcuts = options, Shortcuts()
-        self._disk: MemoryDisk | None = None
-        if str(path).startswith(MEMORY):
-            from phantomdb.core.storage import memory_disk
-
-            disk = (
-                memory_disk.MemoryDisk() if options.file_system is None else options.file_system
-            )  # a copy brings its own
-            if isinstance(disk, memory_disk.MemoryDisk):
-                self._disk, path, options = disk, f"/{path}", replace(options, file_system=disk)
-        self.store = _store(path, options, open_store)
-        self.store.is_in_memory = self._disk is not None
-        self._folder = None if options.file_system is not None else _folder(path)
+    def __init__(self, store: Store, requested_options: Options) -> None:
+        self.store, self._requested_options, self.shortcuts = store, requested_options, Shortcuts()
+        self._folder = None if store.options.file_system is not None else _folder(store.home)
         self.use_count = 0  # guarded by the lock of its _Slot
         self._mutex = threading.RLock()  # the thread that creates the engine opens sessions meanwhile
         self._queries: QueryEngine | None = None  # guarded by the mutex
@@ -119,7 +101,7 @@ class Instance:
         return Session(self, name, user, role)
 
     def transaction(self, *, isolation: Isolation = "serializable") -> KeyTransaction:
-        return KeyTransaction(self.store, KV_PREFIX, isolation)
+        return self.store.transaction(isolation=isolation)
 
     def parts(self) -> dict[str, Any]:
         """The parts of the QueryEngine that have been created so far."""
@@ -145,8 +127,6 @@ class Instance:
         if queries is not None and not self.store.is_closed:
             queries.close()
         self.store.close()
-        if self._disk is not None:
-            self._disk.clear()
 
     def abandon(self) -> None:
         """Closes an instance that nothing refers to, or that is open when the program ends. It does not flush, since
@@ -173,30 +153,12 @@ def instance_of(store: Store) -> Instance:
     raise DatabaseClosed
 
 
-def _store(path: str | os.PathLike[str], options: Options, open_store: OpenStore) -> Store:
+def _refuse_address(path: str | os.PathLike[str]) -> None:
     text = os.fsdecode(path)
-    if text.startswith("~") and options.file_system is None and not os.path.exists(text):
-        raise InvalidArgument(f'"{text}": only a shell expands ~; use os.path.expanduser()')
-    if options.file_system is None and (not text or (_ADDRESS.fullmatch(text) and not os.path.exists(text))):
+    if not text.startswith(MEMORY) and _ADDRESS.fullmatch(text) and not os.path.exists(text):
         raise InvalidArgument(
             f'"{text}" is not a folder; phantomdb.connect() takes the address of a server, phantomdb://HOST:PORT'
-            if text
-            else 'a folder is expected; "." is the current one'
         )
-    hold_standard_files()
-    if not options.read_only:
-        try:
-            return open_store(path, options)
-        except StorageError as error:
-            if (
-                error.errno not in _NOT_WRITABLE
-                or options.file_system is not None
-                or not os.path.exists(os.path.join(path, CURRENT))
-            ):
-                raise
-    from phantomdb.core.storage.read_only import ReadOnlyStore
-
-    return ReadOnlyStore(path, options)
 
 
 def _folder(path: str | os.PathLike[str]) -> tuple[int, int] | None:
@@ -245,7 +207,7 @@ class Use:
             self.instance.use_count -= 1
 
 
-def use(path: str | os.PathLike[str], options: Options | None, open_store: OpenStore = Store) -> Use:
+def use(path: str | os.PathLike[str], options: Options | None, kind: type[Store] = Store) -> Use:
     """A Use of the database at `path`, which is opened unless this process has it open. `options` None accepts any.
     Raises InvalidArgument if it is open with other options."""
     key = _key(path, options)
@@ -255,7 +217,10 @@ def use(path: str | os.PathLike[str], options: Options | None, open_store: OpenS
         if instance is not None and instance.is_usable and not instance.is_at(path):
             instance.abandon()  # it would write into what is there now
         if instance is None or not instance.is_usable:
-            instance = slot.instance = Instance(path, options or Options(), open_store)
+            options = options or Options()
+            if options.file_system is None:
+                _refuse_address(path)
+            instance = slot.instance = Instance(kind.open(path, options), options)
         elif options is not None and not instance.has_options(options):
             raise InvalidArgument(
                 f"{os.fspath(path)} is open in this process with other options; close it first, or pass no options"
@@ -265,7 +230,7 @@ def use(path: str | os.PathLike[str], options: Options | None, open_store: OpenS
 
 def use_alone(store: Store) -> Use:
     """The only Use of a store that the caller has opened."""
-    return Use(Instance(store.home, store.options, lambda _path, _options: store), _Slot())
+    return Use(Instance(store, store.options), _Slot())
 
 
 def _key(path: str | os.PathLike[str], options: Options | None) -> str | None:

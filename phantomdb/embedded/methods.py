@@ -9,8 +9,6 @@ import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, Unpack, cast, overload
 
-from phantomdb.core.storage.limits import KV_PREFIX
-
 if TYPE_CHECKING:
     from phantomdb.core.storage.feed import Batch
     from phantomdb.core.storage.store import Store
@@ -283,6 +281,4 @@ class SessionMethods(QueryMethods, ChangeMethods["ChangeStream", "ConsumerStream
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Batch]:
         """Yields committed batches in commit order: those after `from_ts` (default: now), then new ones as they are
         committed. Ends after `timeout_s` without a commit; None waits forever."""
-        from phantomdb.core.storage.feed import watch
-
-        return watch(self._readable_store(), KV_PREFIX, from_ts, timeout_s)
+        return self._readable_store().watch(from_ts, timeout_s=timeout_s)

@@ -22,7 +22,7 @@ from sqlalchemy.dialects.postgresql import ARRAY, ENUM, HSTORE, INTERVAL, JSON, 
 from sqlalchemy.dialects.postgresql import ranges as pg_ranges
 from sqlalchemy.dialects.postgresql.base import PGDialect, PGExecutionContext, PGTypeCompiler
 
-from phantomdb.embedded.instance import MEMORY
+from phantomdb.core.storage.file_names import MEMORY
 from phantomdb.query.types.ranges.values import Range, multirange_text, range_text
 from phantomdb.query.values import JSON_NULL, Interval, Kind, Type, with_documents
 from phantomdb.sqlalchemy.enumerations import EnumCompiler, GenericEnum
