@@ -6,9 +6,10 @@ what the error is about; `detail` is a second sentence with the offending values
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import PhantomError, RetryableConflict
 
 MESSAGE_CHARACTERS_MAX = 1000
 
@@ -51,6 +52,18 @@ class GraphqlFailed(PhantomError):
 
         errors: list[dict[str, object]] = json.loads(self.errors_json)
         return errors
+
+    @staticmethod
+    def of(errors: Sequence[Mapping[str, object]]) -> PhantomError:
+        """The exception for the errors of a response. After a conflict it is RetryableConflict, which run() retries."""
+        import msgspec
+
+        message, extensions = str(errors[0]["message"]), errors[0].get("extensions")
+        if isinstance(extensions, dict) and extensions.get("code") == RetryableConflict.code:
+            return RetryableConflict(message)
+        error = GraphqlFailed(message)
+        error.errors_json = msgspec.json.encode(errors).decode()
+        return error
 
 
 class FeatureNotSupported(QueryError):

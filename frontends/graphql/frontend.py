@@ -22,7 +22,6 @@ from phantomdb.core.errors import (
     PhantomError,
     RetryableConflict,
 )
-from phantomdb.embedded.context import run_until_committed
 from phantomdb.frontends.graphql.brief import RESPONSE_BYTES_MAX, TEXT_CHARACTERS_MAX, VARIABLES_BYTES_MAX
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.coercion import own_inputs
@@ -54,15 +53,13 @@ from phantomdb.query.errors import (
 )
 from phantomdb.query.live.calls import LiveCall
 from phantomdb.query.live.queries import BoundQuery, LiveResult
-from phantomdb.query.plugins.responses import error_of
 from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
-from phantomdb.query.prepared.inline_queries import read_inline, sampled_counter
-from phantomdb.query.python_functions.explaining import ExplainingContext, Plans
+from phantomdb.query.prepared.inline_queries import read_inline
+from phantomdb.query.sessions.implicit import run_until_committed
 from phantomdb.query.sessions.session import StalePlan
 from phantomdb.query.tables.subscription import Subscription
 
 if TYPE_CHECKING:
-    from phantomdb.query.activity.history import Statement as ObservedStatement
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.tables.rows import RowTransaction
 
@@ -89,7 +86,7 @@ class GraphqlResult(msgspec.Struct, eq=False):
 
     def raise_for_errors(self) -> Self:
         if self.errors:
-            raise error_of(self)
+            raise GraphqlFailed.of(self.errors)
         return self
 
     def __repr__(self) -> str:
@@ -164,7 +161,7 @@ class GraphqlSession:
         self._limits: Limits | None = None  # None: the database's
         self._stored: StoredOperations | None = None  # likewise
         self._text: str | None = None  # of the operation that runs
-        self._statement: ObservedStatement | None = None
+        self._is_listed = False  # that operation has begun as the backend's statement
         self._lifts = session.engine.shortcuts.are_on
 
     @property
@@ -266,8 +263,10 @@ class GraphqlSession:
             return result
         finally:
             self._text = None
-            if (statement := self._statement) is not None:
-                self._statement, statement.error = None, code
+            if self._is_listed:
+                statement = backend.statement
+                assert statement is not None
+                self._is_listed, statement.error = False, code
                 backend.finish(session, statement)
             elif code:
                 backend.note_failure(session, "graphql", shown, code)
@@ -432,7 +431,7 @@ class GraphqlSession:
             _data_of(result) is None
             or any(LiveCall.is_interruption(error["extensions"]["code"]) for error in result.errors)
         ):
-            raise error_of(result)
+            raise GraphqlFailed.of(result.errors)
         return result.json, result
 
     def _run(self, cached: CachedSchema, operation: Operation, request: Request, lifted: str = "") -> GraphqlResult:
@@ -467,10 +466,10 @@ class GraphqlSession:
 
     def _explain(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
         """Runs the fields with profiling. The response has an extension with the plans."""
-        executor, new_context = self.session.executor, self.session.new_context
-        inner: Plans = {}
+        executor, outer = self.session.executor, self.session.program_plans
+        inner: dict[tuple[str, str], dict[str, object]] = {}
         if self.session.sees_plans:  # nobody else may read the App's statements
-            self.session.new_context = partial(ExplainingContext, inner)
+            self.session.program_plans = inner
         else:
             cached.schema.rights.require_statistics("@explain")
         executor.profiles = []
@@ -481,7 +480,7 @@ class GraphqlSession:
             plans |= {"statements": list(inner.values())} if inner else {}
             return _response(_data_of(result), result.errors or [], plans)
         finally:
-            executor.profiles, self.session.new_context = None, new_context
+            executor.profiles, self.session.program_plans = None, outer
 
     def _values(
         self, cached: CachedSchema, operation: Operation, request: Request, use: Callable[[list[object]], T]
@@ -503,8 +502,9 @@ class GraphqlSession:
                     counter.note(session, began_s, 0)
                 return use(fetched)
             session.engine.shortcuts.missed(fetched)
-        if self._text is not None and self._statement is None:  # only now: the fast path is not shown
-            self._statement = session.backend.begin(session, "graphql", self._text)
+        if self._text is not None and not self._is_listed:  # only now: the fast path is not shown
+            session.backend.begin(session, "graphql", self._text)
+            self._is_listed = True
             session.backend.require_alive()
         if not request.compiled.fields:
             return use([])
@@ -526,8 +526,8 @@ class GraphqlSession:
 
     def _counter_of(self, operation: Operation) -> RunCounter | None:
         """The texts that share an operation differ in their constants, which no other session may see."""
-        if operation.counter is None and self._text is not None and self._statement is None:
-            operation.counter = sampled_counter("graphql", self._text)
+        if operation.counter is None and self._text is not None and not self._is_listed:
+            operation.counter = self.session.backend.sampled_counter("graphql", self._text)
         return operation.counter
 
 

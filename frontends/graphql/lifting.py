@@ -53,7 +53,6 @@ from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 from phantomdb.frontends.graphql.validation import findings_in
 from phantomdb.query.catalog.objects import Place, Table
-from phantomdb.query.catalog.places import predicate_places
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.values import BIGINT, NUMERIC
 from phantomdb.query.values.json import read_fraction
@@ -324,5 +323,10 @@ def _of_partial_indexes(schema: Schema) -> Iterator[str]:
     for entity in schema.entities.values():
         if not isinstance(entity.relation, Table):
             continue
-        places = set(predicate_places(entity.relation))
+        places = {
+            place
+            for index in entity.relation.indexes
+            if index.predicate is not None
+            for place in index.predicate.places()
+        }
         yield from (name for name, item in entity.attributes.items() if Place(item.column, item.path) in places)

@@ -48,11 +48,11 @@ from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.validation import Uses, fragments_of, validated
 from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
-from phantomdb.query.enforcement.routes import Router
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.objects import Table
+    from phantomdb.query.enforcement.routes import Router
     from phantomdb.query.planning.known_fields import KnownFields
 
 CACHED_STRUCTURES = 100  # of one operation
@@ -75,7 +75,7 @@ class CompiledOperation:
         self.routine: Callable[..., object] | None = None
         self.is_admins = False  # then its errors are not masked
         self.collections: list[tuple[Table, KnownFields]] | None = None  # that it reads, as its last run saw them
-        self.router = Router()  # routes.py
+        self.router: Router | None = None  # routes.py makes it
 
 
 class Request(Struct):

@@ -32,7 +32,7 @@ _NOT_A_VALUE = (QueryError, ArithmeticError, TypeError, ValueError)  # the mutat
 
 def hash_slot_of(session: Session, request: Request, catalog: Catalog) -> int | None:
     """Returns None if no field names one hash slot. May raise GraphQLError for wrong arguments."""
-    router = request.compiled.router
+    router = request.compiled.router = request.compiled.router or Router()
     with suppress(*_NOT_A_VALUE):
         for field in request.compiled.fields:
             if isinstance(field, CompiledMutation):

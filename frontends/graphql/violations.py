@@ -8,11 +8,10 @@ The names are those of SQL, except `fields`. Values are left out: they may be th
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from phantomdb.frontends.graphql.schema.model import DOCUMENT, Entity
 from phantomdb.query.catalog.objects import Place, Table
-from phantomdb.query.catalog.places import places_of_error
 from phantomdb.query.errors import QueryError
 
 
@@ -21,7 +20,7 @@ def subject_of(error: QueryError, entities: Iterable[Entity]) -> dict[str, objec
     subject: dict[str, object] = {} if error.constraint is None else {"constraint": error.constraint}
     for entity in entities:
         table = entity.relation
-        if isinstance(table, Table) and table.name == error.table and (places := list(places_of_error(table, error))):
+        if isinstance(table, Table) and table.name == error.table and (places := list(_places(table, error))):
             known = {**entity.updated, **entity.inserted, **entity.shown}.values()
             items = [
                 item for place in dict.fromkeys(places) for item in known if Place(item.column, item.path) == place
@@ -32,3 +31,26 @@ def subject_of(error: QueryError, entities: Iterable[Entity]) -> dict[str, objec
                 subject["column"] = ".".join(items[0].path) or table.column_by_id(items[0].column).name
             break
     return subject
+
+
+def _places(table: Table, error: QueryError) -> Iterator[Place]:
+    """The columns and fields that the error names, or that its constraint has."""
+    if error.column is not None and (column := table.column(error.column)) is not None:
+        yield Place(column.id)
+        return
+    if error.constraint == table.primary_key_name:
+        yield from (Place(number) for number in table.primary_key if number)
+    for index in table.indexes:
+        for part in index.columns if index.name == error.constraint else ():
+            if part.expression is None:
+                yield Place(part.column or 0, part.path)
+            else:
+                yield from _columns(part.expression.places())
+    for key in table.foreign_keys:
+        yield from map(Place, key.columns if key.name == error.constraint else ())
+    for check in table.checks:
+        yield from _columns(check.condition.places()) if check.name == error.constraint else ()
+
+
+def _columns(places: Iterable[Place]) -> Iterator[Place]:
+    return (place for place in places if not place.path)

@@ -26,10 +26,11 @@ from phantomdb.app.jobs.queue import Entry, Failure, Queue, is_passing, seconds_
 from phantomdb.app.jobs.worker import POLL_S, NotRun, Worker, require_run
 from phantomdb.app.migrations import is_migration
 from phantomdb.core.errors import DatabaseClosed, FeedLost, PhantomError
-from phantomdb.embedded.context import Context, Row, call_with_context, run_until_committed
+from phantomdb.embedded.context import Context, Row, call_with_context
 from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, Table
 from phantomdb.query.consumers import positions
 from phantomdb.query.errors import InvalidDefinition, QueryError, UndefinedDatabase
+from phantomdb.query.sessions.implicit import run_until_committed
 from phantomdb.query.tables.changes import RowBatch, RowChange, converted
 from phantomdb.query.values.json_outputs import encode, interoperable, json_rows
 from phantomdb.query.values.outputs import Form, python_rows, stored_rows

@@ -1,10 +1,9 @@
-"""What a program's own code gets while it runs in a transaction, and the loop that runs it again after a conflict."""
+"""What a program's own code gets while it runs in a transaction."""
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar, cast
 
@@ -13,11 +12,11 @@ import msgspec
 from phantomdb.core.errors import InvalidArgument, TransactionClosed
 from phantomdb.embedded.methods import QueryMethods
 from phantomdb.embedded.session_transactions import ContextKeyValue
-from phantomdb.query.errors import NoDataFound, ReadOnlyTransaction, TooManyRows
+from phantomdb.query.activity.places import calling_place
+from phantomdb.query.errors import NoDataFound, QueryError, ReadOnlyTransaction, TooManyRows
 from phantomdb.query.python_functions.results import is_lazy, require_finished
 from phantomdb.query.result.objects import require_distinct
 from phantomdb.query.roles import CLAIMS
-from phantomdb.query.sessions.implicit import run_implicit
 from phantomdb.query.support.savepoints import SavepointGuard
 
 if TYPE_CHECKING:
@@ -28,7 +27,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 P = ParamSpec("P")
-PIPELINED_S = 0.02  # of attempts without locks
 Row: TypeAlias = Mapping[str, Any]  # values by the names of their columns
 Parameters: TypeAlias = Sequence[object] | Mapping[str, object]
 
@@ -141,8 +139,8 @@ def _call_after_commit(call: partial[object]) -> None:
 
 def call_with_context(session: Session, function: Callable[[Context], T], *, may_write: bool) -> T:
     """Calls a function with a context of the session's open transaction."""
-    state, new_context = session.transaction_state, session.new_context
-    context = Context(session) if new_context is None else cast("Context", new_context(session))
+    state, plans = session.transaction_state, session.program_plans
+    context = Context(session) if plans is None else _ExplainingContext(plans, session)
     was_read_only, state.is_read_only = state.is_read_only, state.is_read_only or not may_write
     outer_guards, session.savepoint_guards = session.savepoint_guards, context._guards
     backend = session.backend
@@ -157,25 +155,24 @@ def call_with_context(session: Session, function: Callable[[Context], T], *, may
         backend.program_depth = outer_depth
 
 
-def run_until_committed(session: Session, work: Callable[[], T], turn: Callable[..., object]) -> T:
-    """Calls `work` in a new transaction of the session, commits, and starts again after a conflict. As in
-    Database.run(), later attempts with the same `turn` wait for each other, and others cannot change what they have
-    read. So slow code is neither starved by quick writers nor repeated once for each rival.
+class _ExplainingContext(Context):
+    """Adds the plan of each statement to `plans` before its first run, with that run's parameters and role."""
 
-    Quick code in a pipeline first tries again without that, since its locks would stall all that follow it."""
-    began_s = time.monotonic()
-    if session.pipeline is not None:
-        session.pipeline.note_routine(turn)
+    def __init__(self, plans: dict[tuple[str, str], dict[str, object]], session: Session) -> None:
+        super().__init__(session)
+        self._plans = plans
 
-    def begin() -> None:
-        session.begin(is_optimistic=True)
-        if attempts.count and (session.pipeline is None or time.monotonic() - began_s > PIPELINED_S):
-            session.transaction_state.current()[0]._begin_holding(turn)
+    def sql(self, text: str, parameters: Parameters = ()) -> Result:
+        from phantomdb.frontends.sql._ext import sql_text
 
-    def to_commit() -> T:
-        result = work()
-        session.commit()
-        return result
-
-    with session.attempts() as attempts:
-        return run_implicit(session, attempts, begin, to_commit)
+        session, line = self._open(), calling_place()
+        if (line, text) not in self._plans and len(sql_text.statements(text)) == 1:  # else the others would run twice
+            before = session.explaining_depth, session.backend.program_depth
+            session.explaining_depth, session.backend.program_depth = session.call_stack.depth, -1
+            try:
+                with suppress(QueryError):  # it has no plan, or its run will say what is wrong
+                    plan = [row for (row,) in super().sql(f"EXPLAIN (FORMAT TEXT) {text}", parameters)]
+                    self._plans[line, text] = {"line": line, "query": text, "plan": plan}
+            finally:
+                session.explaining_depth, session.backend.program_depth = before
+        return super().sql(text, parameters)

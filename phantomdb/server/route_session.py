@@ -10,10 +10,11 @@ import msgspec
 from starlette.requests import HTTPConnection
 
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError
-from phantomdb.embedded.context import Context, Parameters, Row, call_with_context, run_until_committed
+from phantomdb.embedded.context import Context, Parameters, Row, call_with_context
 from phantomdb.query.python_functions.results import require_finished
 from phantomdb.query.result import Result
 from phantomdb.query.roles import Role
+from phantomdb.query.sessions.implicit import run_until_committed
 from phantomdb.query.sessions.session import Session
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.cluster.relay import PAUSE_S, SEARCH_S

@@ -15,12 +15,12 @@ than is stored (query/tables/temporary.py).
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
 from itertools import chain, compress, repeat
 from operator import is_not
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from msgspec.structs import replace
 
@@ -39,7 +39,9 @@ from phantomdb.query.catalog.objects import (
     Index,
     Operator,
     PipelineView,
+    Place,
     Policy,
+    Relationship,
     RoleDefinition,
     Schema,
     SearchConfiguration,
@@ -55,6 +57,9 @@ from phantomdb.query.errors import (
     WrongObjectType,
 )
 from phantomdb.query.values import Composite, Enumeration, Type
+
+if TYPE_CHECKING:
+    from phantomdb.query.catalog.signatures import Signature
 
 Relation = Table | View | SequenceObject
 R = TypeVar("R", Table, View, SequenceObject)
@@ -440,6 +445,50 @@ class Catalog:
             if key.target == table
         ]
 
+    def relations_from(self, table: Table) -> Iterator[Relationship]:
+        """The relations that the table itself declares."""
+        for key in table.foreign_keys:
+            yield Relationship(
+                key.name,
+                table,
+                tuple(map(Place, key.columns)),
+                self.table(key.target),
+                tuple(map(Place, key.target_columns)),
+                True,
+                True,
+            )
+        for reference in table.references:
+            target = self.get(reference.target)
+            # a reference whose table or column was dropped does not count
+            if (
+                isinstance(target, Table)
+                and _are_there(table, reference.places)
+                and _are_there(target, reference.target_places)
+            ):
+                yield Relationship(
+                    reference.name,
+                    table,
+                    reference.places,
+                    target,
+                    reference.target_places,
+                    False,
+                    target.is_unique_in(reference.target_places),
+                )
+
+    def all_relations(self) -> list[Relationship]:
+        """The relations of all tables, each once, from the table that declares it; the oldest table first."""
+        objects = (self.objects[number] for number in sorted(self.objects))
+        return [one for table in objects if isinstance(table, Table) for one in self.relations_from(table)]
+
+    def signature(self, function: Function) -> Signature | None:
+        """The types that a function takes and returns now. None: a table whose rows are among them is gone."""
+        from phantomdb.query.catalog.signatures import signature_of
+
+        try:
+            return signature_of(function, self)
+        except UndefinedObject:
+            return None
+
     def dependents(self, number: int) -> list[View]:
         """The views directly over a table or view; a materialized view is represented by the query that fills it."""
         users = [self.objects[of] for of in sorted(self._users.get(number, ()))]
@@ -668,3 +717,7 @@ def relation_named(catalog: Catalog, database: int, search_path: Iterable[str], 
             *schemas, plain = parse_ident(text)
             relation = find(plain, *schemas[-1:])
     return relation
+
+
+def _are_there(table: Table, places: Sequence[Place]) -> bool:
+    return {place.column for place in places} <= {column.id for column in table.columns}

@@ -14,8 +14,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.objects import Place, Table, View
-from phantomdb.query.catalog.references import Relation as Reference
+from phantomdb.query.catalog.objects import Place, Relationship, Table, View
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.conditions import conjuncts
@@ -40,7 +39,7 @@ class _Origin(NamedTuple):
 
 
 def references_of_views(
-    catalog: Catalog, declared: Iterable[Reference], relations: Iterable[Table | View]
+    catalog: Catalog, declared: Iterable[Relationship], relations: Iterable[Table | View]
 ) -> Iterator[tuple[End, End]]:
     """Yields pairs of the columns that refer and the columns that they refer to. At least one side is a view among
     `relations`, or a materialized one."""

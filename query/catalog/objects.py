@@ -15,10 +15,11 @@ or another frontend has stored it. `text` is printed from that, in the user's wo
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Callable, Container, Iterable, Iterator
 from enum import StrEnum
+from itertools import starmap
 
-from msgspec import field
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from phantomdb.query.catalog.keys import LARGE_VALUES
@@ -51,6 +52,12 @@ class StoredExpression(IgnoresLastField, PublicStruct, frozen=True):
 
     def changed(self, change: Callable[[Expression], Expression]) -> StoredExpression:
         return replace(self, bound=change(self.bound), with_calls=self.with_calls and change(self.with_calls))
+
+    def places(self) -> Iterator[Place]:
+        """The columns that it reads, and the fields with the objects around them."""
+        from phantomdb.query.plans.rewrite import columns_and_fields
+
+        return starmap(Place, columns_and_fields(self.bound))
 
 
 class RoleSetting(PublicStruct, frozen=True):
@@ -587,6 +594,19 @@ class Table(PublicStruct, frozen=True):
         return replace(self, indexes=(*others, index))
 
 
+class Relationship(Struct, frozen=True):
+    """The values at `places` of a row of `table` equal those at `target_places` of rows of `target`. `is_unique`: at
+    most one row of `target` has them."""
+
+    name: str
+    table: Table
+    places: tuple[Place, ...]
+    target: Table
+    target_places: tuple[Place, ...]
+    is_enforced: bool
+    is_unique: bool
+
+
 class View(IgnoresLastField, PublicStruct, frozen=True):
     id: int
     schema: int
@@ -624,6 +644,14 @@ class View(IgnoresLastField, PublicStruct, frozen=True):
 
     def has_trigger_instead(self, event: str) -> bool:
         return any(trigger.is_instead and trigger.is_on(event) for trigger in self.triggers)
+
+    def assignable_columns(self, event: str) -> set[int] | None:
+        """The positions, from 0, that an INSERT or UPDATE may set. None: the view does not take the event."""
+        from phantomdb.query.catalog.views import is_updatable, shown_rows
+
+        if self.has_trigger_instead(event):
+            return set(range(len(self.column_names)))
+        return {one - 1 for one in shown_rows(self).positions().values()} if is_updatable(self.query) else None
 
     @property
     def declared_types(self) -> tuple[Type, ...]:

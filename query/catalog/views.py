@@ -71,13 +71,6 @@ def shown_rows(view: View, position: int | None = None) -> ShownRows:
     return ShownRows(node, columns, conditions)
 
 
-def assignable_columns(view: View, event: str) -> set[int] | None:
-    """The positions, from 0, that an INSERT or UPDATE of the view may set. None: the view does not take the event."""
-    if view.has_trigger_instead(event):
-        return set(range(len(view.column_names)))
-    return {position - 1 for position in shown_rows(view).positions().values()} if is_updatable(view.query) else None
-
-
 def view_below(catalog: Catalog, view: View) -> View | None:
     """The view whose rows an updatable one shows; None: it shows those of a table. Others that it names are in its
     subqueries."""

@@ -101,7 +101,8 @@ class SessionState(SessionFields):
     known_answer: bytes | None = None  # of a call whose commit cannot be deferred, for `commits` to store with it
     needs_receipt = False  # `commits` adds a row to each change, so no load may pass it by
     explaining_depth = 0  # of the call stack, at which an EXPLAIN is the client's own
-    new_context: Callable[..., object] | None = None  # makes the contexts of an App's functions, under @explain
+    # Under @explain it gets the plans of the statements that an App's functions send, by line and text.
+    program_plans: dict[tuple[str, str], dict[str, object]] | None = None
     has_row_work = False  # the last attempt has worked on so many rows, or so long, that the next keeps writers out
     has_run_set = False  # since a server has last told its client the settings; the values may be the same
     settings: Settings

@@ -33,6 +33,22 @@ class Searchable(NamedTuple):
     ranking: str
     configuration: str | None = None
 
+    @staticmethod
+    def all_of(table: Table) -> list[Searchable]:
+        """Returns the indexed parts of a table that can be searched. Of several indexes on the same columns, one of all
+        rows is preferred, then BM25, then the oldest."""
+        if table.is_flexible:
+            return []
+        indexes = [index for index in table.indexes if index.structure in _STRUCTURES and index.serves_reads]
+        indexes.sort(key=lambda index: (index.predicate is not None, _STRUCTURES.index(index.structure), index.id))
+        found: dict[tuple[tuple[int, ...], bool], Searchable] = {}
+        for index in indexes:
+            if (method := method_of(index, table)) is method_named(index.structure):
+                for column, part in zip(index.columns, method.parts(index, table), strict=False):
+                    if (item := _searchable(table, index, column, part)) is not None and item.columns:
+                        found.setdefault((item.columns, item.is_text), item)
+        return [found[key] for key in sorted(found)]
+
     @property
     def is_text(self) -> bool:
         return self.ranking in (BM25, TS_RANK)
@@ -55,22 +71,6 @@ class Searchable(NamedTuple):
         wanted = builder.cast(call("querytree", [query]), query.type)
         score = builder.cast(call(self.ranking, [indexed, wanted]), DOUBLE)
         return call("@@", [indexed, query]), call("negate", [score])
-
-
-def searchables(table: Table) -> list[Searchable]:
-    """Returns the indexed parts of a table that can be searched. Of several indexes on the same columns, one of all
-    rows is preferred, then BM25, then the oldest."""
-    if table.is_flexible:
-        return []
-    indexes = [index for index in table.indexes if index.structure in _STRUCTURES and index.serves_reads]
-    indexes.sort(key=lambda index: (index.predicate is not None, _STRUCTURES.index(index.structure), index.id))
-    found: dict[tuple[tuple[int, ...], bool], Searchable] = {}
-    for index in indexes:
-        if (method := method_of(index, table)) is method_named(index.structure):
-            for column, part in zip(index.columns, method.parts(index, table), strict=False):
-                if (item := _searchable(table, index, column, part)) is not None and item.columns:
-                    found.setdefault((item.columns, item.is_text), item)
-    return [found[key] for key in sorted(found)]
 
 
 def _searchable(table: Table, index: Index, column: IndexColumn, part: Part) -> Searchable | None:

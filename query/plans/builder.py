@@ -714,6 +714,25 @@ class Builder(NodeBuilder):
         """`left operator right`, for one of COMPARISONS, with both sides converted to a common type."""
         return self.call(operator, [left, right], position)
 
+    def compare_json(self, symbol: str, value: plan.Expression, other: plan.Expression) -> plan.Expression:
+        """<, <=, > or >= for JSON values of one type; NULL for those of two."""
+        from phantomdb.query.plans.json_comparisons import compare_json
+
+        return compare_json(self, symbol, value, other)
+
+    @staticmethod
+    def among_readings(
+        value: plan.Expression, operands: Sequence[plan.Expression], *, is_negated: bool = False
+    ) -> plan.Expression | None:
+        """Whether a document's value equals a JSON operand, whose string may stand for a time. None: use = or IN."""
+        from phantomdb.query.plans.json_comparisons import among_readings
+
+        return among_readings(value, operands, is_negated=is_negated)
+
+    @staticmethod
+    def have_common_type(*types: Type) -> bool:
+        return coercion.common_type(types) is not None
+
     def case(
         self,
         branches: Sequence[tuple[plan.Expression, plan.Expression]],

@@ -5,7 +5,7 @@ An operator that would change nothing is left out, so a caller passes on what a 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import outputs
@@ -30,12 +30,24 @@ class NodeBuilder:
         return list(map(plan.Column, types, range(first, first + len(types)), names))
 
     @staticmethod
+    def row_type(columns: Sequence[plan.Column]) -> Type:
+        """The type of a row of these columns as one value."""
+        return row(tuple([column.type for column in columns]))
+
+    @staticmethod
     def both(*conditions: plan.Expression | None) -> plan.Expression | None:
         """The AND of the conditions that are not None."""
         present = [condition for condition in conditions if condition is not None]
         if len(present) < 2:
             return present[0] if present else None
         return plan.Call(BOOL, "and", tuple(present))
+
+    @staticmethod
+    def either(*conditions: plan.Expression) -> plan.Expression:
+        """The OR of the conditions; false if there are none."""
+        if len(conditions) < 2:
+            return conditions[0] if conditions else plan.FALSE
+        return plan.Call(BOOL, "or", conditions)
 
     @staticmethod
     def negate(condition: plan.Expression) -> plan.Call:
@@ -67,6 +79,16 @@ class NodeBuilder:
     @staticmethod
     def limit(node: plan.Node, count: plan.Expression | None, offset: plan.Expression | None = None) -> plan.Node:
         return node if count is None and offset is None else plan.Limit(node, count, offset)
+
+    @staticmethod
+    def project(node: plan.Node, items: Iterable[plan.Item]) -> plan.Node:
+        """The items, and none of the node's own outputs."""
+        return plan.Project(node, tuple(items))
+
+    @staticmethod
+    def group(node: plan.Node, keys: Iterable[plan.Item], aggregates: Iterable[plan.Item]) -> plan.Node:
+        """A row for each group of equal keys. Without keys there is one row, also for no input."""
+        return plan.Aggregate(node, tuple(keys), tuple(aggregates))
 
     @staticmethod
     def extend(node: plan.Node, items: Sequence[plan.Item]) -> plan.Node:
@@ -106,8 +128,6 @@ class NodeBuilder:
         """The column's value in the node's only row; NULL if it has none."""
         return plan.Subquery(column.type, plan.SubqueryKind.SCALAR, node, (column,))
 
-    @staticmethod
-    def nest(node: plan.Node, columns: Sequence[plan.Column]) -> plan.Expression:
+    def nest(self, node: plan.Node, columns: Sequence[plan.Column]) -> plan.Expression:
         """All rows of the node as one value: a list of tuples, in their order."""
-        type_ = array(row(tuple([column.type for column in columns])))
-        return plan.Subquery(type_, plan.SubqueryKind.ROWS, node, tuple(columns))
+        return plan.Subquery(array(self.row_type(columns)), plan.SubqueryKind.ROWS, node, tuple(columns))

@@ -7,7 +7,7 @@ The passes that every statement makes many times are compiled (query/_ext/plans/
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 from msgspec.structs import replace
@@ -55,6 +55,15 @@ def chain(call: plan.Call) -> list[plan.Expression]:
 def columns_of(tree: object) -> set[int]:
     """The ids of all columns in `tree`, whether it reads or creates them."""
     return {part.id for part in walk(tree) if isinstance(part, plan.Column)}
+
+
+def columns_and_fields(tree: object) -> Iterator[tuple[int, tuple[str, ...]]]:
+    """The id and an empty path for each column in `tree`; for a field of a column, each beginning of its path."""
+    for part in walk(tree):
+        if isinstance(part, plan.Column):
+            yield part.id, ()
+        elif isinstance(part, plan.Field) and isinstance(part.document, plan.Column):
+            yield from ((part.document.id, part.path[: length + 1]) for length in range(len(part.path)))
 
 
 walk, parts_among, outermost, references = walks.walk, walks.parts_among, walks.outermost, walks.references

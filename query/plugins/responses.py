@@ -8,9 +8,7 @@ from __future__ import annotations
 
 from typing import Any, Protocol, Self
 
-import msgspec
-
-from phantomdb.core.errors import PhantomError, RetryableConflict
+from phantomdb.core.errors import PhantomError
 from phantomdb.query.errors import GraphqlFailed
 
 
@@ -31,16 +29,6 @@ class GraphqlResponse(Protocol):
         conflict, so that run() starts again."""
 
 
-def error_of(response: GraphqlResponse) -> PhantomError:
-    """The exception for a response that has errors."""
-    first, *_ = errors = response.errors or []
-    if first.get("extensions", {}).get("code") == RetryableConflict.code:
-        return RetryableConflict(first["message"])
-    error = GraphqlFailed(first["message"])
-    error.errors_json = msgspec.json.encode(errors).decode()
-    return error
-
-
 def watched(text: str, response: GraphqlResponse, unread: list[GraphqlResponse]) -> GraphqlResponse:
     """The response for a program that has a transaction open. That of a failed mutation is in `unread` until the
     program looks at it."""
@@ -52,7 +40,7 @@ def watched(text: str, response: GraphqlResponse, unread: list[GraphqlResponse])
 
 def unread_error(unread: list[GraphqlResponse]) -> PhantomError:
     """The exception that the commit raises instead of committing."""
-    error = error_of(unread[0])
+    error = GraphqlFailed.of(unread[0].errors or [])
     error.add_note("A mutation has failed, and the program has not read its `errors`: the transaction is rolled back.")
     return error
 

@@ -10,9 +10,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.query._ext.prepared.statements import RunCounter
-from phantomdb.query.activity.history import TEXT_MAX
-from phantomdb.query.activity.texts import normalized
 from phantomdb.query.planning.brevity import brief_rows
 from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 from phantomdb.query.prepared.plans import prepare
@@ -88,8 +85,3 @@ def _prepared(session: Session, one: CompiledQuery, catalog: Catalog, query_coun
             prepared.direct.is_silent = True
         query.statement, query.inline_rows = prepared, brief_rows(query.query.plan, query_count)
     return prepared
-
-
-def sampled_counter(language: str, text: str) -> RunCounter:
-    """The counter for the inline runs of all texts that differ from this one only in their constants."""
-    return RunCounter(language, normalized(language, text[:TEXT_MAX]), is_sampled=True)

@@ -7,8 +7,9 @@ special_types.py   the plain types behind pydantic's own, such as str for EmailS
 versions.py        a digest of a function's code, for indexes
 registered.py      the functions of one database; they live in memory, and the catalog knows nothing of them
 registration.py    changes them while sessions run
-declarations.py    how a plan names a function, and so how views, defaults and indexes store a call
-context.py         what a field of GraphQL, or another function of an App, gets to run statements
 unset.py           the value of an input that a request has left out
 calls.py           what the executors call; results.py checks what comes back, and batches.py speaks Arrow
+
+How a plan names such a function is in query/functions/python_declarations.py. No room of query/ imports this one: the
+registry of functions loads calls.py by its index. It may import plans, the catalog, rights and the engine.
 """

@@ -28,7 +28,7 @@ from phantomdb.query.python_functions.annotations import (
     parts_of,
     says_more,
 )
-from phantomdb.query.python_functions.results import Problem, Unfit, as_timedeltas
+from phantomdb.query.python_functions.results import Problem, Unfit, as_timedeltas, unshared
 from phantomdb.query.values import Interval
 
 PROBLEMS_MAX = 20  # of one value; a long list may have one for each item
@@ -143,6 +143,10 @@ class Validator:
         except ValidationError as error:
             found = error.errors(include_url=False, include_context=False, include_input=False)[:PROBLEMS_MAX]
         raise Unfit([Problem(one["loc"], one["msg"].removeprefix("Value error, "), one["type"]) for one in found])
+
+    def valid_copy(self, value: object) -> object:
+        """valid() for a value of a row, whose dicts and lists the function may then change."""
+        return self.valid(unshared(value))
 
     def dumped(self, value: object, *, as_json: bool = False) -> object:
         """A valid value after its serializers, with dicts in place of models and dataclasses."""

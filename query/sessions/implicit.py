@@ -5,6 +5,7 @@ Their client has begun no transaction, so it expects no conflict. They run again
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from phantomdb.query.state.repetition import Repetition
 
 T = TypeVar("T")
+PIPELINED_S = 0.02  # of attempts without locks
 
 
 class SessionTries(Tries):
@@ -93,3 +95,27 @@ def run_implicit(
         later = tries or SessionTries(session, count=count)
         later.wait(conflict, undo(conflict))
     return later.repeat(attempt, undo)
+
+
+def run_until_committed(session: Session, work: Callable[[], T], turn: Callable[..., object]) -> T:
+    """Calls `work` in a new transaction of the session, commits, and starts again after a conflict. As in
+    Database.run(), later attempts with the same `turn` wait for each other, and others cannot change what they have
+    read. So slow code is neither starved by quick writers nor repeated once for each rival.
+
+    Quick code in a pipeline first tries again without that, since its locks would stall all that follow it."""
+    began_s = time.monotonic()
+    if session.pipeline is not None:
+        session.pipeline.note_routine(turn)
+
+    def begin() -> None:
+        session.begin(is_optimistic=True)
+        if attempts.count and (session.pipeline is None or time.monotonic() - began_s > PIPELINED_S):
+            session.transaction_state.current()[0]._begin_holding(turn)
+
+    def to_commit() -> T:
+        result = work()
+        session.commit()
+        return result
+
+    with session.attempts() as attempts:
+        return run_implicit(session, attempts, begin, to_commit)

@@ -369,6 +369,11 @@ class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
         return self.kind is Kind.JSON or self.name == "json"
 
     @property
+    def is_void(self) -> bool:
+        """Whether it is the result of a function that returns nothing."""
+        return self.name == "void"
+
+    @property
     def is_number(self) -> bool:
         return self.kind in (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
 

@@ -44,7 +44,6 @@ from phantomdb.frontends.graphql.schema.aggregate_functions import FUNCTIONS, re
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import SEARCH, Attribute, Entity
 from phantomdb.query._ext.wire.json_writer import ConvertedShape
-from phantomdb.query.plans import plan
 from phantomdb.query.values import INT, Kind
 
 _PARTS = "YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE"
@@ -159,11 +158,7 @@ class AggregateField(SchemaField, Struct, frozen=True):
         shape = groups.object(self.type, nodes)
         order, having = groups.order(arguments.get("orderBy") or ()), groups.having(arguments.get("having"))
         node = groups.related.with_joins(target.node())
-        node = plan.Aggregate(
-            builder.filter(node, test),
-            tuple(groups.keys.values()),
-            tuple(groups.aggregates.values()),
-        )
+        node = builder.group(builder.filter(node, test), groups.keys.values(), groups.aggregates.values())
         node = builder.extend(node, groups.rows.items)
         if self.is_grouped:
             node = builder.sort(builder.filter(node, having), order)

@@ -314,7 +314,7 @@ def _aggregate_test(source: RowSource, relation: Relation, conditions: Arguments
         return None
     rows = source.builder.both(join_condition(source, target, relation), where(target, conditions.get("where")))
     assert rows is not None
-    node = plan.Aggregate(source.builder.filter(target.node(), rows), (), tuple(groups.aggregates.values()))
+    node = source.builder.group(source.builder.filter(target.node(), rows), (), groups.aggregates.values())
     return source.builder.exists(source.builder.filter(node, having))
 
 

@@ -7,7 +7,6 @@ from typing import Any
 
 from graphql import GraphQLError
 
-from phantomdb.core._ext.codec.objects import unchanged
 from phantomdb.frontends.graphql.planning.compiler import Arguments
 from phantomdb.frontends.graphql.planning.records import storing
 from phantomdb.frontends.graphql.schema.comments import READ
@@ -47,9 +46,11 @@ class WrittenColumns:
                 continue
             if (place := (item.column, item.path)) in values:
                 raise GraphQLError(f"{name} and the text of its column are both given: leave one of them out")
-            if (value := inputs[name]) is not None:
+            if (value := inputs[name]) is not None and not self._is_collection:
                 try:
-                    value = (self._casts.get(name) or self._casts.setdefault(name, _cast(self._entity, item)))(value)
+                    value = (self._casts.get(name) or self._casts.setdefault(name, storing(item.type, item.record)))(
+                        value
+                    )
                 except QueryError as error:
                     name_column(error, self._entity, item)
                     raise
@@ -99,13 +100,9 @@ def columns_of(entity: Entity) -> WrittenColumns:
     return columns
 
 
-def _cast(entity: Entity, item: Attribute) -> Callable[[object], object]:
-    return unchanged if entity.is_collection else storing(item.type, item.record)
-
-
 def stored_value(entity: Entity, item: Attribute, value: object) -> object:
     """An attribute's value in a request, as its column or document stores it."""
-    return None if value is None else _cast(entity, item)(value)
+    return value if value is None or entity.is_collection else storing(item.type, item.record)(value)
 
 
 def name_column(error: QueryError, entity: Entity, item: Attribute) -> None:

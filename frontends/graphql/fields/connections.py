@@ -59,8 +59,6 @@ from phantomdb.query._ext.wire.json_writer import (
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.plans import plan
 from phantomdb.query.values import BIGINT, BOOL, Kind, Type
-from phantomdb.query.values.casts import to_text
-from phantomdb.query.values.coercion import common_type
 
 DEFAULT_PAGE_ROWS = 100  # without `first` and `last`
 PAGE_ARGUMENTS = ("first", "last")  # numbers on which a plan depends
@@ -167,7 +165,7 @@ class ConnectionField(SchemaField, Struct, frozen=True):
         target, test = rows_of(source, self.entity, self.origin, arguments)
         node = target.node()
         count = builder.column(BIGINT, "count")
-        counted = plan.Aggregate(builder.filter(node, test), (), (plan.Item(count, builder.aggregate("count", [])),))
+        counted = builder.group(builder.filter(node, test), (), (plan.Item(count, builder.aggregate("count", [])),))
         return selection.output_index(builder.scalar(counted, count))
 
 
@@ -294,7 +292,7 @@ def _for_cursor(value: object, key: plan.Expression) -> object:
         is_told = isinstance(key, plan.Field)  # a field of documents has the type of its values
     else:
         is_told = type_.is_primitive or type_.kind is not Kind.BYTES
-    return value if is_told or value is None else to_text(value, type_)
+    return value if is_told or value is None else type_.data_type.format(value)
 
 
 def _named(expression: plan.Expression) -> tuple[Kind, str]:
@@ -329,7 +327,7 @@ def _after_cursor(
         if (
             cursor_value is not None
             and isinstance(key.expression, plan.Field)
-            and (common_type([key.expression.type, cursor_value[1]]) is None)
+            and not builder.have_common_type(key.expression.type, cursor_value[1])
         ):
             raise FieldMismatch(key.expression.path)
         value = None if cursor_value is None else _cursor_literal(source, cursor_value)
@@ -341,9 +339,9 @@ def _after_cursor(
             plan.Call(BOOL, "is null", (key.expression,)) if value is None else _in_order(source, "=", key, value)
         )
     if len(choices) < 2:
-        return choices[0] if choices else plan.FALSE
+        return builder.either(*choices)
     first, bound = keys[0], cursor.values[0]
-    test: plan.Expression | None = plan.Call(BOOL, "or", tuple(choices))
+    test: plan.Expression | None = builder.either(*choices)
     if bound is not None and not _has_nulls_last(source, first):  # so that an index scan can begin there
         test = builder.both(
             _in_order(source, "<=" if first.is_descending else ">=", first, _cursor_literal(source, bound)),

@@ -32,7 +32,7 @@ from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.frontends.graphql.schema.scalars import shape_of
 from phantomdb.query._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape
 from phantomdb.query.plans import plan
-from phantomdb.query.values import BIGINT, VOID
+from phantomdb.query.values import BIGINT
 
 
 def function_arguments(schema: SchemaBase, routine: Routine) -> dict[str, GraphQLArgument]:
@@ -54,7 +54,7 @@ def function_field(schema: SchemaBase, routine: Routine) -> GraphQLField:
     if routine.entity is not None:
         type_ = schema.rows_type(routine.entity) if is_set else schema.object_type(routine.entity)
     else:
-        type_ = GraphQLBoolean if routine.result == VOID else schema.inputs.value_type(routine.result)
+        type_ = GraphQLBoolean if routine.result.is_void else schema.inputs.value_type(routine.result)
         type_ = GraphQLNonNull(GraphQLList(type_)) if is_set else type_
     if is_set and not routine.is_mutation:
         arguments |= {"limit": GraphQLArgument(GraphQLInt), "offset": GraphQLArgument(GraphQLInt)}
@@ -69,7 +69,7 @@ def function_field(schema: SchemaBase, routine: Routine) -> GraphQLField:
 def _row_shape(routine: Routine) -> JsonShape:
     """Returns the shape of a row with one value. A function without a result gives true, although its value in SQL may
     be NULL."""
-    if routine.result == VOID:
+    if routine.result.is_void:
         return ConstantShape("true")
     return ConvertedShape(itemgetter(0), shape_of(routine.result), True)
 
@@ -100,7 +100,7 @@ class FunctionField(SchemaField, Struct, frozen=True):
             return Member(selection.output_index(found), WHOLE_ROW, ConvertedShape(_first, shape, True), True)
         if not routine.function.is_set:
             index = selection.output_index(value_call(source, routine, arguments))
-            if routine.result == VOID:
+            if routine.result.is_void:
                 return Member(WHOLE_ROW, WHOLE_ROW, _row_shape(routine), True)
             return Member(index, WHOLE_ROW, shape_of(routine.result), True)
         compiler.meter.add_values(arguments.get("limit"))
@@ -140,7 +140,7 @@ class VolatileField(SchemaField, Struct, frozen=True):
         routine, builder, is_set = self.routine, compiler.builder, self.routine.function.is_set
         if routine.is_python and not is_set:  # unlike a stored function, it cannot be called for rows
             item = plan.Item(builder.column(routine.result), value_call(RowSource(compiler, None), routine, arguments))
-            query = plan.Query(plan.Project(builder.one_row(), (item,)), ("",), (item.column,))
+            query = plan.Query(builder.project(builder.one_row(), (item,)), ("",), (item.column,))
             shape: JsonShape = _row_shape(routine)
             return CompiledCall(name, nodes, shape, True, query, None)
         call = rows_call(RowSource(compiler, None), routine, arguments)
@@ -159,6 +159,6 @@ class VolatileField(SchemaField, Struct, frozen=True):
             nodes,
             compiler.list_shape(shape) if is_set else shape,
             not is_set,
-            plan.Query(plan.Project(call, (value,)), ("",), (value.column,)),
+            plan.Query(builder.project(call, (value,)), ("",), (value.column,)),
             rows.query(node),
         )

@@ -12,7 +12,7 @@ from phantomdb.frontends.graphql.schema.model import Entity, Relation
 from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.plans import plan
-from phantomdb.query.values import BIGINT, BOOL, Type, array, row
+from phantomdb.query.values import BIGINT, BOOL, Type, array
 
 Origin = Relation | Routine | None  # of the rows of a field: a relation, a function, or the whole table
 
@@ -44,7 +44,7 @@ def rows_call(outer: RowSource, routine: Routine, arguments: Arguments) -> plan.
         else zip(result.composite.names, result.composite.types, strict=True)
     )
     columns = tuple([outer.builder.column(type_, name) for name, type_ in fields])
-    whole = row(tuple([column.type for column in columns]))
+    whole = outer.builder.row_type(columns)
     return plan.TableFunction(
         _call_name(routine, "routine rows"), _arguments(outer, routine, arguments, whole), columns
     )
@@ -121,9 +121,7 @@ class ResultSource(RowSource):
 
     def is_present(self) -> plan.Expression:
         """A function that returns one row gives a row of NULLs for none."""
-        return plan.Call(
-            BOOL, "or", (plan.FALSE, *(plan.Call(BOOL, "is not null", (column,)) for column in self._outputs.values()))
-        )
+        return self.builder.either(*[plan.Call(BOOL, "is not null", (column,)) for column in self._outputs.values()])
 
     def node(self) -> plan.Node:
         rows = self._rows
@@ -154,7 +152,7 @@ class ReturnedSource(ResultSource):
 
     def node(self) -> plan.Node:
         assert self._position is not None
-        return plan.Project(
+        return self.builder.project(
             self._unnest,
             (
                 plan.Item(self._position, self._position),

@@ -312,7 +312,7 @@ class Selection(Struct):
             ]
             computed_ids = {item.column.id for item in self.items}
             kept = dict(self.outputs) | {column.id: column for column in keys}
-            node = plan.Project(
+            node = builder.project(
                 node,
                 (
                     *(plan.Item(column, column) for column in kept.values() if column.id not in computed_ids),

@@ -24,7 +24,6 @@ from phantomdb.frontends.graphql.schema.model import Attribute
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
-from phantomdb.query.plans.json_comparisons import among_readings, compare_json
 from phantomdb.query.values import ANY, BOOL, DOUBLE, JSON, JSON_TEXT, REAL, TEXT, Kind, Type, array
 
 MANY_ITEMS = 50  # from this length on a list is one value of the plan, as a variable's list is
@@ -85,7 +84,7 @@ def _as_stored(builder: Builder, value: Expression, operand: Expression) -> Expr
 
 def _compare(symbol: str) -> Callable[[Builder, Expression, Expression], Expression]:
     def build(builder: Builder, value: Expression, other: Expression) -> Expression:
-        if symbol in ("=", "<>") and (test := among_readings(value, [other], is_negated=symbol == "<>")):
+        if symbol in ("=", "<>") and (test := builder.among_readings(value, [other], is_negated=symbol == "<>")):
             return test
         return builder.compare(symbol, value, operand_beside(builder, value, other))
 
@@ -106,11 +105,11 @@ def _in(builder: Builder, value: Expression, items: Expression) -> Expression:
         element = items.type.element
         assert element is not None
         listed = [operand_beside(builder, value, value_of(builder, item, element)) for item in items.value]
-        if (test := among_readings(value, listed)) is not None:
+        if (test := builder.among_readings(value, listed)) is not None:
             return test
         one, *others = builder.unify([value, *listed], "in")
         return plan.Call(BOOL, "in", (one, *others))
-    return among_readings(value, [items]) or builder.call("= any", [value, items])
+    return builder.among_readings(value, [items]) or builder.call("= any", [value, items])
 
 
 def _has_part(before: str, after: str) -> Callable[[Builder, Expression, Expression], Expression]:
@@ -195,7 +194,7 @@ _TEXT = {
 
 
 def _of_one_type(operator: Operator, symbol: str) -> Operator:
-    return replace(operator, build=lambda builder, value, other: compare_json(builder, symbol, value, other))
+    return replace(operator, build=lambda builder, value, other: builder.compare_json(symbol, value, other))
 
 
 # For values in documents: one value of the type's class. Only those of the same class can be compared with it.
@@ -262,13 +261,13 @@ def combine_conditions(
     it, as when a variable has no value, is left out; {} is true. None: all are left out."""
     parts = [operand] if name == "not" else operand
     terms = [term for item in parts if (term := test(item) if item else plan.TRUE) is not None]
-    if not terms:
-        return None if parts else plan.TRUE if name == "and" else plan.FALSE
+    if parts and not terms:
+        return None
     if name == "not":
         return builder.negate(terms[0])
     if name == "and":
         return builder.both(*terms) or plan.TRUE
-    return plan.Call(BOOL, "or", tuple(terms)) if len(terms) > 1 else terms[0]
+    return builder.either(*terms)
 
 
 def at_path(builder: Builder, value: Expression, path: Any) -> Expression:

@@ -191,7 +191,7 @@ class GroupedSource(RowSource):
 
     def node(self) -> plan.Node:
         groups = self._groups
-        return plan.Aggregate(groups.source.node(), tuple(groups.keys.values()), tuple(groups.aggregates.values()))
+        return self.builder.group(groups.source.node(), groups.keys.values(), groups.aggregates.values())
 
 
 _COUNT = ValueShape(json_writer.INTEGER)

@@ -15,8 +15,9 @@ from phantomdb.frontends.graphql.schema.records import type_of_record
 from phantomdb.frontends.graphql.schema.scalars import input_type
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
-from phantomdb.query.values import BIGINT, BOOL, JSON_TEXT, TEXT, Type, record
-from phantomdb.query.values.casts import caster, record_of, to_text
+from phantomdb.query.types.ranges.data_types import SpanType
+from phantomdb.query.values import BIGINT, BOOL, JSON_TEXT, TEXT, Type
+from phantomdb.query.values.casts import caster, record_of
 from phantomdb.query.values.json_text import store_in_order as json_of_document
 
 T = TypeVar("T")
@@ -63,8 +64,9 @@ def _fields(entity: Entity, given: Arguments, convert: Callable[[Attribute, Any]
 
 
 def _bounds_type(entity: Entity) -> Type:
-    """The text of a range has the two bounds as the text of a record has two fields, only in other brackets."""
-    return record(("lower", "upper"), [entity.attributes["lower"].type] * 2)
+    span = type_of_record(entity).data_type
+    assert isinstance(span, SpanType)
+    return span.bounds_type
 
 
 def planned_value(builder: Builder, type_: Type, entity: Entity | None, given: Any) -> plan.Expression:
@@ -112,7 +114,9 @@ def _stored_object(type_: Type, entity: Entity, given: Any) -> object:
         items = [stored_value(one, entity, item) for item in given]
         if type_.element is not None:
             return items
-        return caster(TEXT, type_)("{" + ",".join(to_text(item, one) for item in items if item is not None) + "}")
+        return caster(TEXT, type_)(
+            "{" + ",".join(one.data_type.format(item) for item in items if item is not None) + "}"
+        )
     fields = _fields(entity, given, lambda item, value: stored_value(item.type, item.record, value))
     if one.composite is not None:
         return record_of(fields, one.composite)

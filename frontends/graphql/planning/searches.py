@@ -136,7 +136,7 @@ class FusedSource(ScoredSource):
         share = builder.call("/", [builder.literal(1.0), builder.call("+", [builder.literal(RANK_OFFSET), rank])])
         is_summed = builder.compare("<=", rank, builder.literal(SUMMED_RANKS))
         values, summed, best = dict(zip(own, columns, strict=True)), builder.column(DOUBLE), builder.column(DOUBLE)
-        rows = plan.Aggregate(
+        rows = builder.group(
             node,
             (plan.Item(key, values.pop(key)),),
             (

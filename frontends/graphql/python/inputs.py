@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, UnfitValue
 from phantomdb.frontends.graphql.python.types import ListOf, Member, Omittable, PythonType, Record, without_null
-from phantomdb.query.python_functions.results import Unfit, unshared
+from phantomdb.query.python_functions.results import Unfit
 from phantomdb.query.values import JSON_NULL
 
 if TYPE_CHECKING:
@@ -88,7 +88,7 @@ class Column(NamedTuple):
         if value is JSON_NULL:
             value = None
         try:
-            return self.validator.valid(unshared(value) if type(value) in (dict, list) else value)
+            return (self.validator.valid_copy if type(value) in (dict, list) else self.validator.valid)(value)
         except Unfit as unfit:
             if value is None and not self.validator.field.is_required():
                 return self.validator.default()

@@ -34,8 +34,7 @@ from phantomdb.frontends.graphql.schema.names import Names, field_name
 from phantomdb.frontends.graphql.schema.records import add_objects
 from phantomdb.frontends.graphql.schema.routines import computed_names
 from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.objects import Table
-from phantomdb.query.catalog.references import Relation as Reference
+from phantomdb.query.catalog.objects import Relationship, Table
 from phantomdb.query.planning.known_fields import KnownFields
 
 _WARNINGS_KEPT = 1000
@@ -88,7 +87,7 @@ def warn_once(message: str) -> None:
     log.warning(message)
 
 
-def _warn_of_unused_names(entities: Mapping[int, Entity], pairs: Sequence[tuple[Reference, Reference]]) -> None:
+def _warn_of_unused_names(entities: Mapping[int, Entity], pairs: Sequence[tuple[Relationship, Relationship]]) -> None:
     used = {(far.table.id, far.name) for _, far in pairs}
     for table in (entity.relation for entity in entities.values()):
         for key in table.foreign_keys if isinstance(table, Table) else ():
@@ -114,7 +113,7 @@ def _add_sole_names(entity: Entity, names: Names) -> None:
         seen.add((relation.target, relation.refers))
 
 
-def _add_many_to_many(near: Reference, far: Reference, entities: Mapping[int, Entity], names: Names) -> None:
+def _add_many_to_many(near: Relationship, far: Relationship, entities: Mapping[int, Entity], names: Names) -> None:
     """Adds the relation from the target of `near` to that of `far`."""
     entity, junction, target = entities[near.target.id], entities[near.table.id], entities[far.target.id]
     ends, tags = tuple(map(junction.at, far.places)), reference_tags(far)

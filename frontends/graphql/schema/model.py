@@ -35,13 +35,11 @@ from phantomdb.query.catalog.objects import (
     FLEXIBLE_KEY,
     Function,
     Place,
+    Relationship,
     Table,
     View,
 )
-from phantomdb.query.catalog.references import Relation as Reference
-from phantomdb.query.catalog.references import all_relations, relations_from
-from phantomdb.query.catalog.views import assignable_columns
-from phantomdb.query.indexes.searchable import Searchable, searchables
+from phantomdb.query.indexes.searchable import Searchable
 from phantomdb.query.planning.known_fields import Field, KnownFields
 from phantomdb.query.plans import plan
 from phantomdb.query.values import ANY, JSON, Composite, Enumeration, Type
@@ -322,7 +320,7 @@ class Entity(Struct, eq=False):
         if isinstance(relation, Table):
             columns = {column.id for column in relation.columns if not column.generated and column.identity != "always"}
         else:
-            columns = assignable_columns(relation, verb.upper()) or set()
+            columns = relation.assignable_columns(verb.upper()) or set()
         return {
             name: item for name, item in attributes.items() if item.column in columns and verb not in item.tags.omitted
         }
@@ -332,7 +330,7 @@ class Entity(Struct, eq=False):
         relation = self.relation
         if isinstance(relation, Record) or verb in self.tags.omitted:
             return False
-        return isinstance(relation, Table) or assignable_columns(relation, verb.upper()) is not None
+        return isinstance(relation, Table) or relation.assignable_columns(verb.upper()) is not None
 
     @property
     def is_view(self) -> bool:
@@ -494,7 +492,7 @@ def _are_omitted(items: Iterable[Attribute]) -> bool:
 
 def _add_searches(entity: Entity) -> None:
     """An indexed expression is named after its columns: body, titleAndBody."""
-    for item in searchables(entity.table):
+    for item in Searchable.all_of(entity.table):
         if _are_omitted(entity.at(Place(column)) for column in item.columns):
             continue
         members = entity.searches.setdefault(SEARCH if item.is_text else NEAR, {})
@@ -563,7 +561,7 @@ def _by(items: Iterable[Attribute]) -> str:
 
 def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
     """Adds the relations of foreign keys and declared references, in both directions."""
-    declared = [one for one in all_relations(catalog) if READ not in reference_tags(one).omitted]
+    declared = [one for one in catalog.all_relations() if READ not in reference_tags(one).omitted]
     references = [one for one in declared if one.table.id in by_id and one.target.id in by_id]
     names = {number: Names((*RESERVED_ATTRIBUTES, *entity.attributes)) for number, entity in by_id.items()}
     for near, far in junctions(catalog, by_id):  # a name that was chosen goes before those that are derived
@@ -605,14 +603,14 @@ def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
     _add_relations_of_views(catalog, declared, by_id, names)
 
 
-def junctions(catalog: Catalog, by_id: Mapping[int, Entity]) -> Iterator[tuple[Reference, Reference]]:
+def junctions(catalog: Catalog, by_id: Mapping[int, Entity]) -> Iterator[tuple[Relationship, Relationship]]:
     """Yields each two references of a table whose columns are unique together, in both orders; older tables first."""
     for _, entity in sorted(by_id.items()):
         table = entity.relation
         if isinstance(table, Table) and len(table.foreign_keys) + len(table.references) > 1:
             references = [
                 one
-                for one in relations_from(catalog, table)
+                for one in catalog.relations_from(table)
                 if one.is_unique and one.target.id in by_id and not table.is_unique_in(one.places)
             ]
             for near, far in itertools.permutations(references, 2):
@@ -620,12 +618,12 @@ def junctions(catalog: Catalog, by_id: Mapping[int, Entity]) -> Iterator[tuple[R
                     yield near, far
 
 
-def reference_tags(reference: Reference) -> Tags:
+def reference_tags(reference: Relationship) -> Tags:
     return tags_of(next((key.comment for key in reference.table.foreign_keys if key.name == reference.name), ""))
 
 
 def _add_relations_of_views(
-    catalog: Catalog, declared: Sequence[Reference], by_id: dict[int, Entity], names: Mapping[int, Names]
+    catalog: Catalog, declared: Sequence[Relationship], by_id: dict[int, Entity], names: Mapping[int, Names]
 ) -> None:
     """They are named after those of tables, and so take no name of these."""
     relations = [entity.relation for _, entity in sorted(by_id.items()) if not isinstance(entity.relation, Record)]

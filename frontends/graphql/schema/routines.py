@@ -27,9 +27,7 @@ from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled
 from phantomdb.frontends.graphql.schema.records import entity_of_type, record_entity
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Function, FunctionParameter
-from phantomdb.query.catalog.signatures import signature_of
-from phantomdb.query.errors import UndefinedObject
-from phantomdb.query.values import VOID, Composite, Type
+from phantomdb.query.values import Composite, Type
 
 # Those of lists. A function's argument of such a name gets an underscore at its end, if it returns a set.
 _LIST_ARGUMENTS = frozenset({"where", "orderBy", "limit", "offset", "having", "first", "last", "after", "before"})
@@ -55,7 +53,7 @@ class Routine(Struct, eq=False):
     @property
     def is_attribute(self) -> bool:
         """Whether rows can be filtered by it, and if it gives one value also ordered: it needs no more than the row."""
-        is_value = not self.function.is_set and self.result != VOID
+        is_value = not self.function.is_set and not self.result.is_void
         return (self.entity is not None or is_value) and all(
             item.default is not None for item in self.arguments.values()
         )
@@ -93,10 +91,7 @@ def functions_of(catalog: Catalog, database: str) -> list[Function]:
 def computed_names(catalog: Catalog, database: str, entities: Mapping[int, Entity]) -> Iterator[tuple[int, str]]:
     """Yields the id of an entity and the name of a function's field in it, whichever roles may call the function."""
     for function in functions_of(catalog, database):
-        try:
-            arguments = signature_of(function, catalog).arguments
-        except UndefinedObject:  # its table is gone
-            continue
+        arguments = () if (signature := catalog.signature(function)) is None else signature.arguments
         if arguments and (row := arguments[0].composite) is not None and row.id in entities:
             yield row.id, field_name(_computed_name(function, entities[row.id]))
 
@@ -119,9 +114,7 @@ def routines(
     records: dict[int, Entity] = {}
     members: dict[int, Names] = {}
     for function in sorted(functions, key=lambda function: _takes_objects(catalog, function)):
-        try:
-            signature = signature_of(function, catalog)
-        except UndefinedObject:  # its table is gone
+        if (signature := catalog.signature(function)) is None:
             continue
         parameters = [
             FunctionParameter(item.name, type_, item.default)

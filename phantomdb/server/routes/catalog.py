@@ -12,10 +12,10 @@ from phantomdb.frontends.sql.system.definitions import index_definition, predica
 from phantomdb.frontends.sql.system.written import default_of, index_part
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Database, Policy, Schema, Table, View
-from phantomdb.query.catalog.references import path_of, relations_from
+from phantomdb.query.catalog.references import path_of
 from phantomdb.query.engine.counts import row_count
 from phantomdb.query.functions.text.quoting import quote_ident
-from phantomdb.query.indexes.searchable import searchables
+from phantomdb.query.indexes.searchable import Searchable
 from phantomdb.query.values.json_outputs import encode
 from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.declared import Traits
@@ -203,7 +203,7 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
             relation.target.name,
             [".".join(map(str, path_of(relation.target, path))) for path in relation.target_places],
         )
-        for relation in relations_from(catalog, table)
+        for relation in catalog.relations_from(table)
     ]
     return Relation(
         "collection" if table.is_flexible else "table",
@@ -232,7 +232,7 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
             CatalogSearch(
                 names(table, item.columns), index_part(catalog, table, item.part), item.ranking, item.configuration
             )
-            for item in searchables(table)
+            for item in Searchable.all_of(table)
         ],
     )
 

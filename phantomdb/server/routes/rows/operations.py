@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, TypeVar
 
 from starlette.responses import Response
 
-from phantomdb.embedded.context import run_until_committed
 from phantomdb.query.catalog.objects import Table, View
 from phantomdb.query.errors import InsufficientPrivilege, UndefinedTable
 from phantomdb.query.loading.names import Name, as_collection, find
+from phantomdb.query.sessions.implicit import run_until_committed
 from phantomdb.query.values.json_outputs import encode
 from phantomdb.server.routes.declared import Traits
 from phantomdb.server.routes.document_files import MEDIA_TYPES

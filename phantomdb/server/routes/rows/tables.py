@@ -20,7 +20,7 @@ from phantomdb.query.errors import (
     UndefinedObject,
 )
 from phantomdb.query.functions.text.quoting import quote_ident, quote_literal
-from phantomdb.query.indexes.searchable import BM25, Searchable, searchables
+from phantomdb.query.indexes.searchable import BM25, Searchable
 from phantomdb.query.loading.names import Name
 from phantomdb.query.plans.facts import EFFECTS, MODIFIES, runs_text, traits_of
 from phantomdb.query.values import Type
@@ -185,7 +185,7 @@ class TableRows:
         if search is None:
             return None
         if isinstance(table := self._relation, Table):
-            for item in searchables(table):
+            for item in Searchable.all_of(table):
                 name = ", ".join(table.column_by_id(number).name for number in item.columns)
                 if name == search.name and item.is_text == (search.near is None):
                     expression = index_part(self._session.catalog, table, item.part)
