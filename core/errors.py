@@ -189,7 +189,7 @@ class GroupUnavailable(PhantomError):
     """Some rows of sharded tables cannot be used now; nothing was done. Other rows are not affected."""
 
     code, retry, sqlstate = "group_unavailable", True, "57P03"
-    advice = "a group of sharded tables has no majority; see phantomdb cluster status"
+    advice = "a shard has no majority; see phantomdb cluster status"
 
 
 class OwnSessionNeeded(PhantomError):

@@ -176,7 +176,7 @@ class Transaction(KeyTransaction, TransactionMethods):
 
     @contextmanager
     def savepoint(self) -> Iterator[None]:
-        """If the block raises, what it did is undone, definitions and settings too, and the transaction continues."""
+        """If the block raises, what it did is undone, DDL and settings too, and the transaction continues."""
         guards = self._guards = self._guards or []
         with SavepointGuard(guards):
             if guards[-1].may_be_suspended:

@@ -50,8 +50,7 @@ class Options(Declared):
     durability: Durability = choice(
         "commit",
         get_args(Durability),
-        "when a commit is on disk: `commit` before it returns (concurrent commits share a sync), `interval` at most"
-        " `sync_interval_ms` later, `none` when the operating system likes (a crash of the process loses nothing)",
+        "when a commit is on disk: before it returns, within `sync_interval_ms`, or when the system likes",
     )
     sync_interval_ms: int = number(100, 1, 60_000, "milliseconds", "time between syncs with durability `interval`")
     partitions: int | None = number(
@@ -59,16 +58,14 @@ class Options(Declared):
         1,
         limits.MAX_PARTITIONS,
         "",
-        "trees that share the keys by hash; fixed at creation. By default 1 in a new database, and what it was"
-        " made with in an old one",
+        "LSM trees that share the keys by hash; fixed at creation, by default 1",
     )
     memory_bytes: int | None = number(
         None,
         64 * _MIB,
         64 * _TIB,
         "bytes",
-        "the budget of memory, of which write buffers, caches, plans and statements get shares, unless their own"
-        " options are named. By default what the machine or its container has; then no share exceeds its default",
+        "the budget that buffers, caches and statements share; by default the machine's or container's memory",
     )
     memtable_bytes: int = _budget(
         number(
@@ -76,8 +73,7 @@ class Options(Declared):
             limits.MIN_MEMTABLE_BYTES,
             limits.MAX_MEMTABLE_BYTES,
             "bytes",
-            "write buffer of all partitions together: the memtables being filled take a quarter of it, so that at most"
-            " four of a partition are in memory (each has at least 256 KiB, whatever this says)",
+            "the write buffer of all partitions together",
         )
     )
     block_cache_bytes: int = _budget(
@@ -86,8 +82,7 @@ class Options(Declared):
             0,
             64 * _TIB,
             "bytes",
-            "memory for blocks of tables, their indexes and fingerprints included; what memtables leave unused of"
-            " memtable_bytes serves blocks too",
+            "the cache for blocks of table files; it also uses what memtables leave free",
         )
     )
     max_open_tables: int = number(
@@ -184,8 +179,7 @@ class Options(Declared):
             16 * _MIB,
             64 * _TIB,
             "bytes",
-            "memory of the vector executor's joins, sorts and groups together. The rows that all other statements hold"
-            " may take half as much again, and cached plans a quarter. Beyond that, statements use temporary files",
+            "the vector executor's memory. Other statements' rows may take half as much again, and plans a quarter",
         )
     )
     query_temporary_bytes: int = number(16 << 30, 0, 64 * _TIB, "bytes", "what queries may use of temporary files")
