@@ -15,9 +15,9 @@ from phantomdb.query.functions.registry import FunctionKind, Overload, Pattern
 
 HEAD = """# Functions and operators
 
-These are PostgreSQL 15's functions, so its manual says what each does. This page lists their signatures and
-[what differs](#differences). Arguments in brackets are optional, and a slash separates alternative types.
-`python docs/make_functions.py` writes the page.
+Made by `python docs/make_functions.py`. These are PostgreSQL 15's functions, so its manual says what each does. This
+page lists what differs, and then all signatures. Arguments in brackets are optional, and a slash separates alternative
+types.
 
 ## Differences
 
