@@ -35,7 +35,17 @@ from setuptools.command.build_ext import build_ext
 from setuptools.command.build_py import build_py
 
 # Through the links, as Python sees them.
-PACKAGES = "core", "query", "cluster", "protocol", "files", "frontends/graphql", "frontends/postgres", "frontends/sql"
+PACKAGES = (
+    "core",
+    "query",
+    "query/library",
+    "cluster",
+    "protocol",
+    "files",
+    "frontends/graphql",
+    "frontends/postgres",
+    "frontends/sql",
+)
 SOURCES = tuple(Path("phantomdb", package, "_ext") for package in PACKAGES)
 PROBES = "phantomdb.core._ext.storage.probes."  # for tests: left out of wheels
 SHARED = "phantomdb._cython"  # Cython's support code, once for all extensions
@@ -83,7 +93,7 @@ else:
     ]
 # Only the loops of search gain from -O3. The rest waits for memory or calls Python: at -O2 it takes half as long
 # again to compile, and runs about 2 % faster.
-SEARCH = "phantomdb.query._ext.search."
+SEARCH = "phantomdb.query.library._ext.search."
 KERNELS = SEARCH + "vector_", SEARCH + "bm25", SEARCH + "postings"
 # What the engine does for each key is many small functions, which only -O2 inlines.
 STEPS = tuple(f"phantomdb.core._ext.storage.{name}" for name in ("cursors.", "sstable.", "memtable.", "tree.view"))

@@ -15,18 +15,18 @@ from msgspec import Struct, field
 
 from phantomdb.core._ext.support.giving_up import GiveUp
 from phantomdb.core.support.clock import utc_now
-from phantomdb.query._ext.rows.call_checks import statement as _current
-from phantomdb.query._ext.rows.call_checks import use as use  # noqa: PLC0414
+from phantomdb.query._ext.support.call_checks import statement as _current
+from phantomdb.query._ext.support.call_checks import use as use  # noqa: PLC0414
 from phantomdb.query.errors import NotInThatState, UndefinedObject
 from phantomdb.query.roles import AnyRole, Role
 from phantomdb.query.support.cancellation import Cancellation
-from phantomdb.query.values.time_zones import zone_named
+from phantomdb.query.support.time_zones import zone_named
 
 if TYPE_CHECKING:
     from random import Random
 
-    from phantomdb.query.values import Type
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types import Type
+    from phantomdb.query.types.styles import Styles
 
 POSTGRESQL_VERSION = "15.0"  # the version whose rules we follow, which clients check
 

@@ -50,8 +50,8 @@ from phantomdb.query.support.budgets import Budget, run_within
 from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.query.support.long_calls import enforcing
 from phantomdb.query.tables.rows import RowTransaction
+from phantomdb.query.types.styles import Styles
 from phantomdb.query.values import BIGINT, Type
-from phantomdb.query.values.styles import Styles
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.participant import Participant

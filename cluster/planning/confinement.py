@@ -22,7 +22,7 @@ from phantomdb.cluster.planning.equalities import (
     with_carried_values,
 )
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.query._ext.rows.row_expressions import EvaluationContext
+from phantomdb.query._ext.values.row_expressions import EvaluationContext
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, VERSION_KEY
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import QueryError

@@ -18,7 +18,7 @@ from phantomdb.core.storage.sharding.pushdown import ShardedRanges, add_reads
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, again
 from phantomdb.core.storage.sharding.rules import TABLES
 from phantomdb.query import context
-from phantomdb.query._ext.search.pieces import pieces_of
+from phantomdb.query._ext.rows.pieces import pieces_of
 from phantomdb.query.catalog import codec
 from phantomdb.query.indexes.groups import Counts
 from phantomdb.query.indexes.method import IndexMethod, Part, Ranking, Search

@@ -17,7 +17,7 @@ from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViola
 from phantomdb.frontends.postgres.nul_characters import is_dump, warning_for
 from phantomdb.frontends.sql.statements import Columns
 from phantomdb.frontends.sql.system.types import type_modifier
-from phantomdb.query._ext.kernels.dates import session_zone
+from phantomdb.query._ext.values.dates import session_zone
 from phantomdb.query._ext.wire.field_reader import FieldReader, ValueReader
 from phantomdb.query._ext.wire.field_writer import WATCH_BYTE, WATCH_ESCAPES, FieldWriter, RowWriter
 from phantomdb.query.errors import InvalidParameterValue
@@ -30,7 +30,7 @@ from phantomdb.query.wire.nul_characters import may_hold_nul
 
 if TYPE_CHECKING:
     from phantomdb.query.sessions.session import Session
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"  # as Bind says it for all values
 _ORIGIN, _TYPE = struct.Struct(">xIh"), struct.Struct(">Ihih")  # of a column; the first byte ends its name

@@ -52,16 +52,16 @@ from phantomdb.query.prepared.fallbacks import FALLBACK_ERRORS
 from phantomdb.query.prepared.statements import Prepared
 from phantomdb.query.result import Result
 from phantomdb.query.state.notices import warning
+from phantomdb.query.support.time_zones import zone_named
 from phantomdb.query.types import UserRange
 from phantomdb.query.types.user_oids import ARRAY, TYPE, id_of
 from phantomdb.query.values import VOID, Composite, Enumeration, Type, array, enumerated
-from phantomdb.query.values.time_zones import zone_named
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.frontend import SqlSession
     from phantomdb.frontends.sql.plan_cache import BoundStatement
     from phantomdb.query.sessions.session import Session
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 __all__ = [
     "Columns",

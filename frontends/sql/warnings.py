@@ -10,7 +10,7 @@ from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import walk
 
 if TYPE_CHECKING:
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 
 def of_styles(used: Iterable[object], styles: Styles) -> Iterator[str]:

@@ -21,7 +21,7 @@ from phantomdb.protocol._ext.attached.sharing import SharingEngine
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.options import Options
-    from phantomdb.query._ext.search.pieces import PieceCache
+    from phantomdb.query._ext.rows.pieces import PieceCache
 
 
 class _Engine(SharingEngine):

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.feed import Feed, Wanted
     from phantomdb.core.storage.verification import Progress
-    from phantomdb.query._ext.search.pieces import PieceCache
+    from phantomdb.query._ext.rows.pieces import PieceCache
 
 DESCRIPTOR_COUNT = 5  # that follow the Welcome
 NO_VALUE_LOG = 1 << 30  # as a threshold: all values stay in the writes, and the owner moves the large ones

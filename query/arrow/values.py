@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 from phantomdb.core._ext.codec import document
-from phantomdb.query._ext.kernels.numerics import round_half_away
 from phantomdb.query._ext.rows.arrow.writer import python_values
+from phantomdb.query._ext.values.numerics import round_half_away
 from phantomdb.query.errors import DatetimeOutOfRange, NumericTooWide
 from phantomdb.query.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.query.values import JSON_NULL, Interval, JsonNull, Kind, Type

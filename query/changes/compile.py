@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, cast
 from msgspec.structs import replace
 
 from phantomdb.query._ext.rows.row_changes import OnConflict, RowChange, RowDelete, RowInsert, RowUpdate
-from phantomdb.query._ext.rows.row_expressions import RowExpression, RowFunction
+from phantomdb.query._ext.values.row_expressions import RowExpression, RowFunction
 from phantomdb.query.catalog.objects import View
 from phantomdb.query.changes import effects
 from phantomdb.query.changes.programs import ChangeProgram, RowSubquery, over_row

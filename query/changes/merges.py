@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.query._ext.rows.ahead.keys import BATCH_ROWS, with_keys_ahead
 from phantomdb.query._ext.rows.row_changes import require_unchanged, set_checks
-from phantomdb.query._ext.rows.row_expressions import RowExpression, computed_rows
 from phantomdb.query._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
 from phantomdb.query._ext.rows.statement_end import finish
+from phantomdb.query._ext.values.row_expressions import RowExpression, computed_rows
 from phantomdb.query.errors import CardinalityViolation
 
 if TYPE_CHECKING:

@@ -17,15 +17,15 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
 from msgspec import Struct
 
-from phantomdb.query._ext.rows.row_expressions import (
+from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
+from phantomdb.query._ext.rows.spilling.spool import spooled
+from phantomdb.query._ext.values.row_expressions import (
     ColumnValue,
     Constant,
     EvaluationContext,
     RowExpression,
     computed_rows,
 )
-from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
-from phantomdb.query._ext.rows.spilling.spool import spooled
 from phantomdb.query.errors import FeatureNotSupported, QueryError
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.evaluate import compile_expression

@@ -12,7 +12,7 @@ from phantomdb.query.plans import plan
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.rows.row_expressions import EvaluationContext
+    from phantomdb.query._ext.values.row_expressions import EvaluationContext
     from phantomdb.query.catalog.sequences import SequenceStore
     from phantomdb.query.tables.rules import TableRules
 

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Protocol
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import DatabaseClosed, FeedLost, GroupUnavailable, PhantomError, SnapshotTooOld
 from phantomdb.core.storage.feed import WAIT_MS, Batch, Change, Wanted, open_feed
-from phantomdb.query._ext.rows.row_expressions import EvaluationContext
+from phantomdb.query._ext.values.row_expressions import EvaluationContext
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import QueryError

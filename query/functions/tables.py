@@ -13,9 +13,9 @@ from itertools import zip_longest
 from typing import Any, TypeVar
 
 from phantomdb.query import context
-from phantomdb.query._ext.kernels import dates
 from phantomdb.query._ext.kernels.texts import split
-from phantomdb.query._ext.rows.row_expressions import interval_key
+from phantomdb.query._ext.values import dates
+from phantomdb.query._ext.values.row_expressions import interval_key
 from phantomdb.query.errors import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.query.functions.arrays import TEXTS, base_type, flat, lengths
 from phantomdb.query.functions.properties import Operation

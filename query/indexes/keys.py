@@ -20,7 +20,7 @@ from operator import itemgetter
 from typing import Any
 
 from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.query._ext.rows.row_expressions import only_item
+from phantomdb.query._ext.values.row_expressions import only_item
 from phantomdb.query.catalog.keys import id_prefix, id_range
 from phantomdb.query.errors import NotInThatState
 from phantomdb.query.types.keys import key_format, key_of

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.query._ext.rows.row_expressions import EvaluationContext, RowExpression
+from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.catalog.objects import Index, IndexState
 from phantomdb.query.indexes.keys import ID_BYTES, ByteRange, OrderedKeys, Row, after

@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import asdict
 
 from phantomdb.query.errors import InvalidParameterValue
-from phantomdb.query.values.styles import Styles
+from phantomdb.query.types.styles import Styles
 
 KINDS = ("csv", "jsonl", "parquet", "arrow", "excel", "text")
 DATES_OPTION = re.compile(r"(dmy|mdy)(-[1-9]\d{3})?", re.ASCII)

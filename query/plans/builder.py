@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.codec.objects import classes_of
 from phantomdb.query import values as value_types
-from phantomdb.query._ext.kernels.numerics import numeric_in_range
+from phantomdb.query._ext.values.numerics import numeric_in_range
 from phantomdb.query.errors import (
     CannotCoerce,
     DatatypeMismatch,
@@ -72,7 +72,7 @@ from phantomdb.query.values.coercion import Context
 from phantomdb.query.values.parameters import foreign
 
 if TYPE_CHECKING:
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
 _COMBINING = {"UNION", "INTERSECT", "EXCEPT"}

@@ -19,14 +19,15 @@ from functools import partial
 from typing import Any
 
 from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.query._ext.kernels.numerics import (
+from phantomdb.query._ext.rows.undecoded import DecodedMembers, DecodedValue, UndecodedPart, UuidBytes
+from phantomdb.query._ext.values.numerics import (
     NumericCall,
     NumericComparison,
     NumericKernel,
     NumericSource,
     unboxed,
 )
-from phantomdb.query._ext.rows.row_expressions import (
+from phantomdb.query._ext.values.row_expressions import (
     Arithmetic,
     BetweenTest,
     CaseValue,
@@ -54,7 +55,6 @@ from phantomdb.query._ext.rows.row_expressions import (
     float_key,
     number_comparison,
 )
-from phantomdb.query._ext.rows.undecoded import DecodedMembers, DecodedValue, UndecodedPart, UuidBytes
 from phantomdb.query.context import running
 from phantomdb.query.errors import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.query.functions import registry
@@ -131,7 +131,7 @@ def _applied(function: Callable[..., object], arguments: Sequence[RowExpression]
 
 def _part(call: Call, document: RowExpression, step: RowExpression) -> RowExpression:
     """->, ->>, #> or #>> of jsonb that may still be bytes. Only that part is decoded, and only if no step follows."""
-    from phantomdb.query._ext.kernels.documents import text_of
+    from phantomdb.query._ext.values.documents import text_of
 
     name = "#>" if call.operation is Operation.PATH else "->"
     function = registry.resolve(name, [argument.type for argument in call.arguments]).overload.python
@@ -267,7 +267,7 @@ class _Compiler:
         return compiled
 
     def with_quotes(self, call: Call, depth: int) -> RowExpression:
-        from phantomdb.query._ext.kernels.documents import with_quotes
+        from phantomdb.query._ext.values.documents import with_quotes
 
         inputs = {number: position for position, number in enumerate(columns_of(call))}
         compute = partial(with_quotes, compile_expression(call.arguments[0], inputs, self.context))

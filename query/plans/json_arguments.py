@@ -14,7 +14,7 @@ from phantomdb.query.types.index import STORED_NAMES
 from phantomdb.query.values import Kind, Type, record
 
 if TYPE_CHECKING:
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 
 class _Builder(members.RowBuilder, Protocol):

@@ -19,7 +19,7 @@ from phantomdb.query._ext.rows.kept_results import KeptCall
 from phantomdb.query.context import StepCounter, running
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.row_expressions import EvaluationContext, RowExpression
+    from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
 
 KEPT_BYTES = 8 << 20  # for one place in a statement
 

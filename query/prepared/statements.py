@@ -44,7 +44,7 @@ from phantomdb.query.values.parameters import bound_value
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.rows.row_expressions import ParameterTypes
+    from phantomdb.query._ext.values.row_expressions import ParameterTypes
     from phantomdb.query.access.effects import Effects
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.changes.programs import ChangeProgram

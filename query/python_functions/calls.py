@@ -33,7 +33,7 @@ from phantomdb.query.values.outputs import python_converter
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.query._ext.rows.row_expressions import RowExpression
+    from phantomdb.query._ext.values.row_expressions import RowExpression
 
 STEP_ROWS = 2048  # of a batch for an aggregate, as many as the vector executor gives to a function
 _END = object()

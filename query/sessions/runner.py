@@ -21,7 +21,7 @@ from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import KeyTransaction, Tries
 from phantomdb.core.support.stopping import thread
 from phantomdb.query import context
-from phantomdb.query._ext.rows.call_checks import enforcing
+from phantomdb.query._ext.support.call_checks import enforcing
 from phantomdb.query._ext.values.field_path import FieldMismatch
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.query.catalog.objects import Table

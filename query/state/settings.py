@@ -20,7 +20,7 @@ from phantomdb.query.catalog.objects import DEFAULT_SCHEMA
 if TYPE_CHECKING:
     from phantomdb.core.storage.locks import Owner
     from phantomdb.query.roles import AnyRole
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 ExecutorName = Literal["row", "vector"]
 
@@ -142,7 +142,7 @@ class Settings(SettingsFields):
             chosen[-1] = ""
         if chosen == list(_DEFAULT_STYLES.values()):
             return None
-        from phantomdb.query.values.styles import Styles
+        from phantomdb.query.types.styles import Styles
 
         return Styles(*chosen[0].split(", "), *chosen[1:])
 

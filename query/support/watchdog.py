@@ -1,6 +1,6 @@
 """Ends a long call of a built-in function once its statement must stop, so that no loop needs a check of its own.
 
-    a deadline, a cancel --watch()--> watchdog --reads--> the limits of each thread (_ext/rows/call_checks.pyx)
+    a deadline, a cancel --watch()--> watchdog --reads--> the limits of each thread (_ext/support/call_checks.pyx)
                                           '----raises the statement's error in that thread
 
 An error out of nowhere is safe only in code that computes a value and changes nothing else. So it is raised only while
@@ -22,7 +22,7 @@ from phantomdb.core._ext.support.giving_up import GiveUp
 from phantomdb.core.errors import PhantomError
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.call_checks import ThreadLimits, enforcing
+    from phantomdb.query._ext.support.call_checks import ThreadLimits, enforcing
 
 INTERVAL_S = 0.05  # between two looks at the threads
 OVERRUN_S = 0.02  # of the processor, in one call

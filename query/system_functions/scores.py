@@ -13,7 +13,7 @@ from weakref import WeakKeyDictionary
 
 from phantomdb.query import context
 from phantomdb.query._ext.rows.index_search import EntryReader
-from phantomdb.query._ext.rows.row_expressions import FunctionValue, RowExpression
+from phantomdb.query._ext.values.row_expressions import FunctionValue, RowExpression
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import UndefinedObject
 from phantomdb.query.functions.properties import Operation
@@ -29,8 +29,8 @@ from phantomdb.query.values import BIGINT, DOUBLE, TEXT
 
 if TYPE_CHECKING:
     from phantomdb.cluster.searches.asking import InGroups
-    from phantomdb.query._ext.search.bm25 import ScoredTerm
     from phantomdb.query.execution.session_state import SessionState
+    from phantomdb.query.library._ext.search.bm25 import ScoredTerm
     from phantomdb.query.tables.rows import RowTransaction
 
 

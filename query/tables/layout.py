@@ -19,7 +19,6 @@ from phantomdb.core._ext.codec.key_tuple import KeyCodec
 from phantomdb.core._ext.codec.record import RecordCodec
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.query._ext.rows.large_values.reading import LargeValues, tag_count
-from phantomdb.query._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.query._ext.rows.row_format import RowFormat
 from phantomdb.query._ext.rows.row_reader import (
     FROM_KEY,
@@ -31,6 +30,7 @@ from phantomdb.query._ext.rows.row_reader import (
     RowReader,
 )
 from phantomdb.query._ext.values.field_path import FieldPath
+from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
 from phantomdb.query.catalog.objects import (
     FLEXIBLE_FIELDS,
     FLEXIBLE_KEY,

@@ -40,7 +40,7 @@ from phantomdb.query.values import Kind, Type, Value, class_of
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.rows.row_expressions import RowExpression
+    from phantomdb.query._ext.values.row_expressions import RowExpression
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Check, ForeignKey, StoredExpression
     from phantomdb.query.catalog.partitions.routing import Router

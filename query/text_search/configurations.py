@@ -14,8 +14,8 @@ from collections.abc import Iterable
 from functools import cache, cached_property, lru_cache
 from pathlib import Path
 
-from phantomdb.query._ext.text_search.analyzer import Analyzer, lower
 from phantomdb.query.errors import ProgramLimitExceeded, UndefinedObject
+from phantomdb.query.library._ext.text_search.analyzer import Analyzer, lower
 from phantomdb.query.text_search import tokens
 from phantomdb.query.text_search.accents import unaccent
 from phantomdb.query.text_search.stemmers import SNOWBALL, stemmer

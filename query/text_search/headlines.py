@@ -15,9 +15,9 @@ from itertools import accumulate, groupby
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from phantomdb.query._ext.text_search.parser import tokens as split
-from phantomdb.query._ext.text_search.tsquery import WindowMatcher
 from phantomdb.query.errors import InvalidParameterValue, SyntaxFailure
+from phantomdb.query.library._ext.text_search.parser import tokens as split
+from phantomdb.query.library._ext.text_search.tsquery import WindowMatcher
 from phantomdb.query.text_search import queries, tokens
 from phantomdb.query.text_search.configurations import Configuration
 from phantomdb.query.text_search.queries import Operand

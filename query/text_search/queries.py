@@ -2,8 +2,8 @@
 
     'tea' & !'cup':*      [Operand(b"tea"), Operand(b"cup", is_prefix=True), Operator(NOT), Operator(AND)]
 
-query/_ext/text_search/tsquery.pyx describes the stored form. Nothing here recurses, since a query of many words is as
-deep as it is long.
+query/library/_ext/text_search/tsquery.pyx describes the stored form. Nothing here recurses, since a query of many words
+is as deep as it is long.
 """
 
 from __future__ import annotations

@@ -6,14 +6,14 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from phantomdb.query import context
-from phantomdb.query._ext.text_search import tsquery
-from phantomdb.query._ext.text_search.ranks import DEFAULT_WEIGHTS, Ranker
 from phantomdb.query.errors import (
     ArraySubscriptError,
     InvalidParameterValue,
     NullValueNotAllowed,
     ProgramLimitExceeded,
 )
+from phantomdb.query.library._ext.text_search import tsquery
+from phantomdb.query.library._ext.text_search.ranks import DEFAULT_WEIGHTS, Ranker
 from phantomdb.query.support.long_calls import check_call
 
 Weights = tuple[float, ...]

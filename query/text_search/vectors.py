@@ -2,7 +2,7 @@
 
     'cup':2,5A 'tea'      {b"cup": (2, 3 << 14 | 5), b"tea": ()}
 
-query/_ext/text_search/tsvector.pyx describes the stored form.
+query/library/_ext/text_search/tsvector.pyx describes the stored form.
 """
 
 from __future__ import annotations
@@ -11,8 +11,8 @@ import re
 import struct
 from collections.abc import Iterable, Mapping, Sequence
 
-from phantomdb.query._ext.text_search import tsvector
 from phantomdb.query.errors import InvalidParameterValue, ProgramLimitExceeded, SyntaxFailure
+from phantomdb.query.library._ext.text_search import tsvector
 from phantomdb.query.support.encodings import decoded, encoded
 
 WEIGHTS = "DCBA"  # by their numbers

@@ -31,7 +31,7 @@ from phantomdb.query.types.index import FAMILIES, OF_ALIAS
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 
 TYPMOD_HEADER = 4  # PostgreSQL adds the size of a length word to the modifiers of texts and numerics

@@ -18,7 +18,7 @@ from phantomdb.query.values.dynamic_types import type_of
 if TYPE_CHECKING:
     from uuid import UUID
 
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 _TRUE = {"t", "tr", "tru", "true", "y", "ye", "yes", "on", "1"}
 _FALSE = {"f", "fa", "fal", "fals", "false", "n", "no", "of", "off", "0"}

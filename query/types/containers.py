@@ -22,7 +22,7 @@ from phantomdb.query.values import TEXT, array, casts, dimensions_of
 from phantomdb.query.values.arrays import array_writer, read_array
 
 if TYPE_CHECKING:
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 NULL_LENGTH = b"\xff\xff\xff\xff"
 MOST_DIMENSIONS = 6

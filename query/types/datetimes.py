@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.query._ext.kernels.dates import write_timestamptz
+from phantomdb.query._ext.values.dates import write_timestamptz
 from phantomdb.query._ext.values.timestamps import moved, write_date, write_time, write_timestamp
 from phantomdb.query.errors import DatetimeOutOfRange
 from phantomdb.query.types import Primitive, Type
@@ -27,7 +27,7 @@ from phantomdb.query.values.digits import DIGITS_OF_SECONDS, rounded
 from phantomdb.query.values.infinite import Infinite, infinite
 
 if TYPE_CHECKING:
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 _INT32, _INT64 = struct.Struct(">i"), struct.Struct(">q")
 _DAY = datetime.date(2000, 1, 1).toordinal()

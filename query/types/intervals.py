@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.kernels.dates import write_interval
+from phantomdb.query._ext.values.dates import write_interval
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.types import Kind, Primitive, Type
 from phantomdb.query.types.registry import register
@@ -21,7 +21,7 @@ from phantomdb.query.values.digits import DIGITS_OF_SECONDS, to_step
 from phantomdb.query.values.intervals import read_interval
 
 if TYPE_CHECKING:
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 _FIELDS = {"year": 1 << 2, "month": 1 << 1, "day": 1 << 3, "hour": 1 << 10, "minute": 1 << 11, "second": 1 << 12}
 _ALL_FIELDS, _ANY_DIGITS = 0x7FFF, 0xFFFF  # in a typmod

@@ -17,7 +17,7 @@ from typing import Any
 
 from phantomdb.core._ext.codec.key_tuple import KeyCodec
 from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.rows.row_expressions import interval_key
+from phantomdb.query._ext.values.row_expressions import interval_key
 from phantomdb.query.values import Kind, Type
 from phantomdb.query.values.order_bytes import order_bytes
 

@@ -9,7 +9,7 @@ from decimal import Decimal
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from phantomdb.query._ext.kernels.numerics import (
+from phantomdb.query._ext.values.numerics import (
     DIGITS_AFTER_POINT_MAX,
     NumericSource,
     cast_to_numeric,
@@ -34,7 +34,7 @@ from phantomdb.query.values import (
 )
 
 if TYPE_CHECKING:
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 _NUMERIC = struct.Struct(">HhHH")
 _NEGATIVE, _SPECIAL = 0x4000, {0xC000: "NaN", 0xD000: "Infinity", 0xF000: "-Infinity"}

@@ -9,11 +9,12 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 
 from phantomdb.query import context
-from phantomdb.query._ext.kernels.dates import UNITS, missing_unit
+from phantomdb.query._ext.values.dates import UNITS, missing_unit
 from phantomdb.query._ext.values.timestamps import is_infinite, write_offset, write_time
 from phantomdb.query.errors import DatetimeOutOfRange
 from phantomdb.query.functions.properties import Source
 from phantomdb.query.functions.registry import Volatility, scalar
+from phantomdb.query.support.time_zones import zone_named
 from phantomdb.query.types import Cast, Context, DataType, Kind, Type
 from phantomdb.query.types.registry import register
 from phantomdb.query.values import (
@@ -31,7 +32,6 @@ from phantomdb.query.values import (
 )
 from phantomdb.query.values.digits import DIGITS_OF_SECONDS
 from phantomdb.query.values.infinite import Infinite, infinite
-from phantomdb.query.values.time_zones import zone_named
 
 STABLE = Volatility.STABLE
 _BINARY = struct.Struct(">qi")

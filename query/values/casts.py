@@ -20,8 +20,9 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.kernels.dates import in_utc, local_date, midnight, midnight_in_utc, to_local
-from phantomdb.query._ext.kernels.numerics import (
+from phantomdb.query._ext.text.containers import write_record
+from phantomdb.query._ext.values.dates import in_utc, local_date, midnight, midnight_in_utc, to_local
+from phantomdb.query._ext.values.numerics import (
     KERNELS,
     NumericSource,
     cast_to_integer,
@@ -29,8 +30,7 @@ from phantomdb.query._ext.kernels.numerics import (
     int_in_range,
     number_in_float,
 )
-from phantomdb.query._ext.rows.row_expressions import Strict
-from phantomdb.query._ext.text.containers import write_record
+from phantomdb.query._ext.values.row_expressions import Strict
 from phantomdb.query._ext.values.timestamps import is_infinite
 from phantomdb.query.errors import (
     CannotCoerce,
@@ -51,7 +51,7 @@ from phantomdb.query.values.dynamic_types import type_of
 from phantomdb.query.values.records import malformed, read_record
 
 if TYPE_CHECKING:
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 _KINDS_WITH_SECONDS = (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL)
 Caster = Callable[[Any], Any]  # None stays None
@@ -265,7 +265,7 @@ def _interval_to_time(value: Interval) -> datetime.time:
 
 
 def _from_json(_source: Type, target: Type, is_explicit: bool) -> Caster:
-    from phantomdb.query._ext.kernels.documents import kind_of
+    from phantomdb.query._ext.values.documents import kind_of
 
     wanted = "number" if target.is_number else "boolean"
     of_float, of_others = (

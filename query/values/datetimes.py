@@ -15,7 +15,7 @@ from typing import Any
 from msgspec import Struct
 
 from phantomdb.query import context
-from phantomdb.query._ext.kernels.dates import in_utc, to_local
+from phantomdb.query._ext.values.dates import in_utc, to_local
 from phantomdb.query._ext.values.timestamps import is_infinite
 from phantomdb.query.errors import (
     DatetimeOutOfRange,
@@ -25,8 +25,8 @@ from phantomdb.query.errors import (
     QueryError,
 )
 from phantomdb.query.support.pattern import pattern
+from phantomdb.query.support.time_zones import abbreviated, abbreviations, zone_named
 from phantomdb.query.values import Kind, Type
-from phantomdb.query.values.time_zones import abbreviated, abbreviations, zone_named
 
 MONTHS = {
     name: number

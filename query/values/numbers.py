@@ -2,7 +2,7 @@
 
 Decimals are exact: all arithmetic on them goes through EXACT, which never rounds to a precision of its own, or through
 WITH_NAN where both may be infinite, since their difference is NaN. A real is a Python float whose value fits a 32-bit
-float. What statements do to each numeric is in _ext/kernels/numerics.pyx.
+float. What statements do to each numeric is in _ext/values/numerics.pyx.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import struct
 from collections.abc import Callable
 from decimal import ROUND_HALF_UP, Context, Decimal, DivisionByZero, InvalidOperation, Overflow
 
-from phantomdb.query._ext.kernels.numerics import (
+from phantomdb.query._ext.values.numerics import (
     DIGITS_AFTER_POINT_MAX,
     DIGITS_BEFORE_POINT_MAX,
     KERNELS,

@@ -27,7 +27,7 @@ from operator import attrgetter
 from typing import Any
 
 from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.query._ext.rows.row_expressions import float_key, interval_key, same
+from phantomdb.query._ext.values.row_expressions import array_key, float_key, interval_key, same
 from phantomdb.query.values import Interval, JsonNull, Kind, Type, is_uuid
 from phantomdb.query.values.order_bytes import json_bytes
 
@@ -117,8 +117,6 @@ def sort_key(type_: Type) -> Key:
         return type_.data_type.key
     if type_.kind is Kind.ARRAY:
         assert type_.element is not None
-        from phantomdb.query._ext.kernels.collections import array_key
-
         return partial(array_key, sort_key(type_.element))
     if type_.is_padded:
         return _char_key

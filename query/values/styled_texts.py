@@ -9,10 +9,10 @@ from typing import NamedTuple
 from phantomdb.query import context
 from phantomdb.query._ext.values.timestamps import is_infinite, write_offset, write_time
 from phantomdb.query.errors import DatetimeOutOfRange
+from phantomdb.query.types.styles import Styles
 from phantomdb.query.values import Interval
 from phantomdb.query.values.datetimes import MONTHS
 from phantomdb.query.values.numbers import write_float
-from phantomdb.query.values.styles import Styles
 
 # -------------------------------------------------------------------- dates and timestamps
 

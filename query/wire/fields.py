@@ -20,7 +20,7 @@ from phantomdb.query.wire.binary_values import binary_reader, binary_writer
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 # The ids of types.
 _INTEGERS, _FLOATS = {20: 8, 21: 2, 23: 4}, {700: 4, 701: 8}  # with their bytes

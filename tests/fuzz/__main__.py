@@ -22,12 +22,13 @@ from tests.support.paths import ROOT
 
 GENERATED, BUILD = ROOT / "build/release/cython/phantomdb", ROOT / "build/fuzz"
 PARSERS = {
-    "query/_ext/text": "containers hstore_text json_fractions json_parsing json_text",
+    "query/_ext/text": "containers json_fractions json_parsing json_text",
     "files/_ext": "csv_records",
     "frontends/graphql/_ext": "graphql_text",
     "frontends/sql/_ext": "sql_text",
-    "query/_ext/text_search": "analyzer parser ranks tsquery tsvector word_cache",
-    "query/_ext/values": "document scalars usual_ranges",
+    "query/library/_ext/text_search": "analyzer parser ranks tsquery tsvector word_cache",
+    "query/library/_ext/values": "hstore_text usual_ranges",
+    "core/_ext/codec": "document scalars",
     "query/_ext/wire": "field_reader",
     "frontends/postgres/_ext": "conversing fast_queries",
     "protocol/_ext": "messagepack zmtp",

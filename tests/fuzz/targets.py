@@ -26,9 +26,10 @@ from phantomdb.frontends.sql._ext import sql_text
 from phantomdb.protocol import frames as zmtp_frames
 from phantomdb.protocol._ext.zmtp import Frames, framed
 from phantomdb.protocol.values import codec, packed, unpacked
-from phantomdb.query._ext.text import hstore_text, json_fractions, json_parsing
+from phantomdb.query._ext.text import json_fractions, json_parsing
 from phantomdb.query._ext.wire.field_reader import binary_rows, text_rows
 from phantomdb.query.errors import QueryError
+from phantomdb.query.library._ext.values import hstore_text
 from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.values import INT, JSON, NUMERIC, TEXT, array
 from phantomdb.query.wire.fields import reader_of

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests.support.paths import ROOT
 
-OPTIONS = ("-O3", "-ffp-contract=off", "-fno-math-errno", f"-I{ROOT / 'query' / '_ext' / 'search'}")  # as in setup.py
+OPTIONS = ("-O3", "-ffp-contract=off", "-fno-math-errno", f"-I{ROOT / 'query/library/_ext/search'}")  # as in setup.py
 DIGEST = "18c2cbe0b2712e7b"  # of all results. Stored indexes depend on them.
 
 # It prints the name of each set of kernels that the processor has, and the digest of its results. It fails if the

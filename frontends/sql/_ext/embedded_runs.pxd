@@ -1,5 +1,5 @@
 # The runs of the statements and expressions in the body of a routine.
-from phantomdb.query._ext.rows.row_expressions cimport RowExpression
+from phantomdb.query._ext.values.row_expressions cimport RowExpression
 
 from .frames cimport FrameFields
 

@@ -8,10 +8,10 @@ from typing import Any
 
 from phantomdb.frontends.sql.functions.object_names import define
 from phantomdb.frontends.sql.system import lookup
-from phantomdb.query._ext.values.lookup3 import seeded_hash
 from phantomdb.query.catalog.partitions import tree
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
+from phantomdb.query.library._ext.values.lookup3 import seeded_hash
 from phantomdb.query.types.user_oids import id_of, oid
 from phantomdb.query.values import BIGINT, BOOL, INT, OID, REGCLASS, TEXT, Kind, Type
 

@@ -45,7 +45,7 @@ from phantomdb.query.errors import QueryError
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder, is_untyped
 from phantomdb.query.roles import Role
-from phantomdb.query.values.styles import Styles
+from phantomdb.query.types.styles import Styles
 
 MAX_PATHS = 120  # all orders of five schemas
 

@@ -32,8 +32,8 @@ from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.routines.parse import CONFLICTS
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of
 from phantomdb.query import context
-from phantomdb.query._ext.rows.row_expressions import ColumnValue, EvaluationContext, RowExpression, RowFunction
 from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query._ext.values.row_expressions import ColumnValue, EvaluationContext, RowExpression, RowFunction
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Function
 from phantomdb.query.catalog.signatures import signature_of

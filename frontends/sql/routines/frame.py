@@ -24,11 +24,11 @@ from phantomdb.query.errors import (
     UndefinedColumn,
 )
 from phantomdb.query.result import Result, Row
+from phantomdb.query.types.styles import Styles
 from phantomdb.query.values import RECORD, TEXT, Composite, Kind, Type, array
 from phantomdb.query.values.casts import caster, fields_of, keeps_values, output_text, record_of, writer
 from phantomdb.query.values.coercion import FROM_ZERO, LOST_BOUND, can_cast, same_shape, with_bounds_of
 from phantomdb.query.values.coercion import Context as CastContext
-from phantomdb.query.values.styles import Styles
 
 FOUND = 0  # the slot of that variable
 _OTHER_STRUCTURE = "structure of query or row does not match function result type"

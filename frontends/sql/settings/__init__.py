@@ -50,9 +50,9 @@ from phantomdb.query.errors import (
 from phantomdb.query.result import Result, result_of
 from phantomdb.query.roles import Role
 from phantomdb.query.state.settings import EXTRA_CHECKS, checks_in
+from phantomdb.query.support.time_zones import canonical_name as canonical_zone
+from phantomdb.query.support.time_zones import name_of_offset
 from phantomdb.query.values import TEXT, Type
-from phantomdb.query.values.time_zones import canonical_name as canonical_zone
-from phantomdb.query.values.time_zones import name_of_offset
 
 if TYPE_CHECKING:
     from random import Random
@@ -103,7 +103,7 @@ def _encoding(text: str) -> str:
 def _date_style(text: str, before: str = "ISO, MDY") -> str:
     if text.upper() in ("ISO", "ISO, MDY") and before == "ISO, MDY":  # as drivers say when they connect
         return before
-    from phantomdb.query.values.styles import read_date_style
+    from phantomdb.query.types.styles import read_date_style
 
     return read_date_style(text, before)
 

@@ -13,8 +13,6 @@ def extreme(is_greatest: bool, key: Key, *values: _Value | None) -> _Value | Non
     """The first of the greatest or least values that are not NULL."""
 
 def nullif(key: Key, value: _Value | None, other: _Value | None) -> _Value | None: ...
-def array_key(key: Key, items: Iterable[object]) -> list[tuple[object, ...]]:
-    """The sort key of an array whose elements have `key`."""
 
 LONG_ARRAY: int  # arrays of this length or more get an index
 _Indexed: TypeAlias = Callable[[Sequence[object], Key], Collection[object]]

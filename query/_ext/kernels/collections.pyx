@@ -6,11 +6,11 @@ an aggregate offers.
 cimport cython
 from cpython.object cimport Py_GT, Py_LT, PyObject_RichCompareBool
 
-from ..rows.call_checks cimport after_call
+from ..support.call_checks cimport after_call
 from ..rows.spilling.sorter cimport Sorter
 from phantomdb.core._ext.support.work_limit cimport admitted
 
-from ..rows.row_expressions import same
+from ..values.row_expressions import same
 
 cdef enum:
     LONG = 20
@@ -39,10 +39,6 @@ def nullif(key, value, other):
 
 
 # -------------------------------------------------------------------- arrays
-
-def array_key(key, items):
-    return [(1,) if item is None else (0, key_of(key, item)) for item in items]
-
 
 cdef inline bint is_equal(object key, object item, object wanted_key) except -1:
     """NULL equals NULL."""

@@ -6,7 +6,7 @@ code, so the loops over letters look for a cancellation themselves.
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.unicode cimport PyUnicode_4BYTE_KIND, PyUnicode_FromKindAndData
 
-from ..rows.call_checks cimport after_call
+from ..support.call_checks cimport after_call
 from phantomdb.core._ext.support.work_limit cimport admitted, is_inline, require_thread
 
 from phantomdb.query.errors import InvalidParameterValue, NullValueNotAllowed, SubstringError

@@ -7,14 +7,14 @@ partition is spooled, so a partition may be larger than memory.
 cimport cython
 from cpython.object cimport Py_NE, PyObject_RichCompareBool
 
-from ..rows.call_checks cimport after_call
+from ..support.call_checks cimport after_call
 from ..rows.spilling.sorter cimport Sorter
 from ..rows.spilling.spool cimport Spool, new_spool
 
 from bisect import bisect_left, bisect_right
 from itertools import chain, islice
 
-from ..rows.row_expressions import same
+from ..values.row_expressions import same
 
 cdef enum:                           # the bounds of a frame; those with an offset are its sign
     FROM_FIRST = -2

@@ -10,8 +10,8 @@ from functools import partial
 from ..rows.rows_fields cimport RowsFields
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from ..rows.row_changes cimport RowChange
-from ..rows.row_expressions cimport ParameterTypes, RowExpression, computed
-from ..rows.row_expressions import computed_rows
+from ..values.row_expressions cimport ParameterTypes, RowExpression, computed
+from ..values.row_expressions import computed_rows
 from ..rows.row_operators import as_they_are
 from ..rows.spilling.spool import spooled
 from .statements cimport Change

@@ -15,11 +15,11 @@ from phantomdb.core._ext.storage.transactions.transaction cimport (TRANSACTION_O
                                                                    is_pessimistic)
 from phantomdb.core._ext.storage.transactions.write_set cimport write_set_mark
 from phantomdb.core._ext.support.giving_up import OutOfTime
-from ..rows.call_checks cimport give_up_at, watch_request
-from ..rows.call_checks import check_call
+from ..support.call_checks cimport give_up_at, watch_request
+from ..support.call_checks import check_call
 from ..rows.runs.change_counts cimport ChangeCount, ChangeCounts
 from ..result.fields cimport ResultFields, TextRuns, are_plain, new_result
-from ..rows.row_expressions cimport ParameterTypes
+from ..values.row_expressions cimport ParameterTypes
 from ..rows.row_operators import as_they_are
 from ..rows.row_reader cimport is_current
 from ..rows.row_reader import STALE as _STALE

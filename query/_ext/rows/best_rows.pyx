@@ -4,7 +4,7 @@ from libc.math cimport INFINITY, isnan, nextafter
 
 from heapq import heappush, heapreplace
 
-from .row_expressions cimport RowExpression
+from ..values.row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, pull, start
 
 

@@ -14,7 +14,7 @@ from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
 from phantomdb.core._ext.storage.engine cimport Engine
 from phantomdb.core._ext.storage.routed cimport routing_of
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from .row_expressions cimport RowExpression
+from ..values.row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, fill, passes
 from .row_reader cimport RowReader, _Rows
 

@@ -30,7 +30,7 @@ from phantomdb.core._ext.codec.scalars cimport (VALUE_BYTES, VALUE_TEXT, VALUE_U
 from .ahead.keys cimport with_keys_ahead
 from .large_values.reading cimport has_tag
 from .large_values.writing cimport LARGE_BYTES
-from .row_expressions cimport RowExpression
+from ..values.row_expressions cimport RowExpression
 from .row_format cimport RowFormat, RowValues, position_array
 from .sorted_entries cimport delete_sorted
 from .row_writer cimport ANY_ARBITER, NO_ARBITER, RowWriter, Unfinished, Work

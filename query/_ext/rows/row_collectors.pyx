@@ -10,7 +10,7 @@ from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
 from itertools import islice
 
-from .row_expressions cimport RowExpression, computed
+from ..values.row_expressions cimport RowExpression, computed
 from .row_operators cimport Execution, Operator, as_key, passes, pick, pull, restore, start, values_of
 from .spilling.holding cimport Holding, size_of
 from .spilling.keyed cimport DiskTable, KeyCounts, KeyedSpool

@@ -4,7 +4,7 @@ from libc.stdint cimport int64_t, uint64_t
 
 from phantomdb.core._ext.storage.engine cimport Engine
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from .row_expressions cimport EvaluationContext
+from ..values.row_expressions cimport EvaluationContext
 
 @cython.final
 cdef class Execution:                # one run of a RowProgram

@@ -5,7 +5,7 @@ from typing import Any, Final, TypeAlias
 
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.query._ext.rows.row_expressions import EvaluationContext, RowExpression
+from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
 
 _Consume: TypeAlias = Callable[[Iterable[tuple[Any, ...]]], object]  # takes the rows while they are computed
 

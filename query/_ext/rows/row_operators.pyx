@@ -27,7 +27,7 @@ from phantomdb.core._ext.storage.engine cimport Engine
 from phantomdb.core._ext.storage.platform cimport monotonic_ns
 from phantomdb.core._ext.storage.status cimport checked
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from .row_expressions cimport EvaluationContext, RowExpression
+from ..values.row_expressions cimport EvaluationContext, RowExpression
 from .row_reader cimport is_current, items_of
 from .row_reader import STALE as _STALE
 from .spilling.spool cimport Spool, new_spool

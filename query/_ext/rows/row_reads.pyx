@@ -22,7 +22,7 @@ from phantomdb.core._ext.storage.transactions.write_set cimport write_set_count
 from phantomdb.core._ext.codec.key_tuple cimport KEY_NULL_FIRST, KeyCodec, KeyColumn, key_read
 from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .large_values.reading cimport size_with_values
-from .row_expressions cimport RowExpression
+from ..values.row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, fill, passes, values_of
 from .row_reader cimport GROUP_ROWS, ROW_STACK_BYTES, ROWS_PREFIX, RowReader, _RowKeys, _Rows, items_of
 from .spilling.holding cimport Holding, size_of

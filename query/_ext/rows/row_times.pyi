@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from phantomdb.query._ext.rows.row_expressions import RowExpression
+from phantomdb.query._ext.values.row_expressions import RowExpression
 
 class TransactionTime(RowExpression):
     """The start of the transaction. `context` gives the statement's context; if it gives None, `function` is called."""

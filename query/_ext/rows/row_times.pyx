@@ -4,7 +4,7 @@
 """
 cimport cython
 
-from .row_expressions cimport RowExpression
+from ..values.row_expressions cimport RowExpression
 
 
 @cython.final

@@ -35,7 +35,7 @@ from .free_keys cimport FreeKeys
 from .large_values.reading cimport has_tag
 from .large_values.writing cimport drop_row, put_row, read_tagged
 from .parents cimport has_parent
-from .row_expressions cimport RowExpression
+from ..values.row_expressions cimport RowExpression
 from .row_format cimport RowValues, differ, row_values_free, row_values_init
 from .row_reader cimport ROWS_PREFIX, items_of, read_own
 from .spilling.spool cimport new_spool

@@ -17,7 +17,7 @@ from phantomdb.core._ext.codec.numeric cimport Numeric, stored_numeric
 from phantomdb.core._ext.codec.objects cimport json_null, text_utf8
 from phantomdb.core._ext.codec.record cimport value_to_python
 from phantomdb.core._ext.codec.scalars cimport VALUE_ARRAY, VALUE_DECIMAL, VALUE_JSON, is_scalar
-from .row_expressions cimport RowExpression
+from ..values.row_expressions cimport RowExpression
 from .spilling.holding cimport size_of
 
 cdef enum:                           # what a step into a document meets

@@ -7,7 +7,7 @@ from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCor
 from phantomdb.core._ext.codec.key_tuple cimport KeyCodec
 from phantomdb.core._ext.codec.scalars cimport Buffer
 from .documents.index cimport Entries
-from .row_expressions cimport RowExpression
+from ..values.row_expressions cimport RowExpression
 from .row_format cimport ColumnIndex, RowFormat, RowValues
 
 cdef struct ColumnRule:              # the values that a column accepts without a conversion

@@ -7,9 +7,9 @@ from typing import Self
 from phantomdb.core._ext.codec.key_tuple import KeyCodec
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.query._ext.rows.documents.index import DocumentIndex
-from phantomdb.query._ext.rows.row_expressions import RowExpression
 from phantomdb.query._ext.rows.row_format import ColumnIndex
 from phantomdb.query._ext.rows.spilling.keyed import KeyedSpool
+from phantomdb.query._ext.values.row_expressions import RowExpression
 from phantomdb.query.catalog.objects import Sequence as SequenceObject
 from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.tables.constraints import Departure, Reference

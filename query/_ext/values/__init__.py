@@ -1,1 +1,1 @@
-"""Operations on encoded values: orders, paths into documents, ranges, times and hashes."""
+"""Operations on single values: arithmetic, casts, orders and paths into documents, and the expressions over them."""

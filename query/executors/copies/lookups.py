@@ -19,8 +19,8 @@ from msgspec import Struct, field
 from phantomdb.core._ext.storage.budget import charged_to
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.query import context
+from phantomdb.query._ext.rows.lookup_column import LookupColumn
 from phantomdb.query._ext.rows.own_keys import own_keys
-from phantomdb.query._ext.search.lookup_column import LookupColumn
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.query.executors.copies.columns import ColumnKey, key_of
 from phantomdb.query.indexes.keys import ByteRange, OrderedKeys

@@ -11,7 +11,6 @@ from collections.abc import Callable
 from functools import partial, reduce
 from typing import Any
 
-from phantomdb.query._ext.kernels.numerics import NumericExtreme
 from phantomdb.query._ext.rows.row_collectors import (
     ADD,
     CALL,
@@ -23,8 +22,9 @@ from phantomdb.query._ext.rows.row_collectors import (
     LEAST,
     AggregateRows,
 )
-from phantomdb.query._ext.rows.row_expressions import RowExpression
 from phantomdb.query._ext.rows.row_operators import Operator
+from phantomdb.query._ext.values.numerics import NumericExtreme
+from phantomdb.query._ext.values.row_expressions import RowExpression
 from phantomdb.query.errors import QueryError
 from phantomdb.query.executors.rows.ahead import ahead, without_effects
 from phantomdb.query.executors.rows.estimates import distinct_count

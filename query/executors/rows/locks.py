@@ -9,9 +9,9 @@ import sys
 from collections.abc import Sequence
 from functools import partial
 
-from phantomdb.query._ext.rows.row_expressions import RowExpression, RowFunction
 from phantomdb.query._ext.rows.row_operators import FilterRows, Operator
 from phantomdb.query._ext.rows.statement_reads import UntrackedRows
+from phantomdb.query._ext.values.row_expressions import RowExpression, RowFunction
 from phantomdb.query.changes.locking import RowLocker
 from phantomdb.query.executors.rows.parts import ROW_COST, Assembly, Detail, PhysicalNode, Preference, Preparer
 from phantomdb.query.plans import plan

@@ -20,14 +20,14 @@ from typing import TYPE_CHECKING, Any, Protocol
 from msgspec import Struct, field
 
 from phantomdb.query._ext.rows.common_rows import CommonRows, CommonScanRows
-from phantomdb.query._ext.rows.row_expressions import (
+from phantomdb.query._ext.rows.row_operators import ComputeRows, SubqueryRows
+from phantomdb.query._ext.rows.undecoded import DecodedValue
+from phantomdb.query._ext.values.row_expressions import (
     ColumnValue,
     EvaluationContext,
     RowExpression,
     RowFunction,
 )
-from phantomdb.query._ext.rows.row_operators import ComputeRows, SubqueryRows
-from phantomdb.query._ext.rows.undecoded import DecodedValue
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.plans import plan

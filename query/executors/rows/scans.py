@@ -24,10 +24,10 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.codec.key_tuple import KeyCodec
 from phantomdb.query._ext.rows.row_collectors import AppendRows, DistinctRows, KeyedRows
-from phantomdb.query._ext.rows.row_expressions import ColumnValue, Constant, FunctionValue, RowExpression, RowFunction
 from phantomdb.query._ext.rows.row_operators import INNER, EachValue, FilterRows, LimitRows, NestedLoop, Operator
 from phantomdb.query._ext.rows.row_reader import FROM_KEY, FROM_NOTHING, RowReader
 from phantomdb.query._ext.rows.row_reads import PointRead, RangeRead, UniqueRead
+from phantomdb.query._ext.values.row_expressions import ColumnValue, Constant, FunctionValue, RowExpression, RowFunction
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.executors.rows.ahead import MOST_ROWS
 from phantomdb.query.executors.rows.lookups import lookup

@@ -21,9 +21,9 @@ from phantomdb.query.planning.variants import deciding_parameters
 if TYPE_CHECKING:
     from phantomdb.cluster.planning.trips import Trips
     from phantomdb.cluster.searches.asking import InGroups
-    from phantomdb.query._ext.rows.row_expressions import RowExpression
     from phantomdb.query._ext.rows.row_operators import Operator
     from phantomdb.query._ext.rows.row_reader import RowReader
+    from phantomdb.query._ext.values.row_expressions import RowExpression
     from phantomdb.query.executors.rows.parts import Assembly, Preparer
     from phantomdb.query.indexes.access import Access
     from phantomdb.query.plans import plan

@@ -7,9 +7,9 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 
 from phantomdb.query._ext.rows.row_collectors import AppendRows, DistinctRows, WindowRows
-from phantomdb.query._ext.rows.row_expressions import ColumnValue, Constant
 from phantomdb.query._ext.rows.row_operators import ComputeRows, Operator
 from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
+from phantomdb.query._ext.values.row_expressions import ColumnValue, Constant
 from phantomdb.query.executors.rows.merges import merged
 from phantomdb.query.executors.rows.parts import (
     ROW_COST,

@@ -32,7 +32,7 @@ from phantomdb.core._ext.codec.objects import classes_of
 from phantomdb.core.errors import PhantomError
 from phantomdb.query import context
 from phantomdb.query import errors as query_errors
-from phantomdb.query._ext.kernels.numerics import scale_of, scale_of_quotient
+from phantomdb.query._ext.values.numerics import scale_of, scale_of_quotient
 from phantomdb.query.arrow.values import (
     Convert,
     arrow_type,

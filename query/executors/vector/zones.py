@@ -15,12 +15,12 @@ from collections.abc import Callable
 from datetime import tzinfo
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.kernels.dates import in_utc, to_local
+from phantomdb.query._ext.values.dates import in_utc, to_local
 from phantomdb.query._ext.values.timestamps import microseconds_between, moved
 from phantomdb.query.errors import DatetimeOutOfRange
 from phantomdb.query.functions.datetimes import zones
 from phantomdb.query.functions.datetimes.arithmetic import EPOCH, EPOCH_UTC
-from phantomdb.query.values.time_zones import zone_named
+from phantomdb.query.support.time_zones import zone_named
 
 if TYPE_CHECKING:
     import numpy as np

@@ -1,4 +1,4 @@
-"""justify_*() of intervals and OVERLAPS of periods, as PostgreSQL has them. Arithmetic is in _ext/kernels/dates.pyx."""
+"""justify_*() of intervals and OVERLAPS of periods, as PostgreSQL has them. Arithmetic is in _ext/values/dates.pyx."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import math
 from datetime import UTC, datetime, time, timedelta
 from typing import TypeVar
 
-from phantomdb.query._ext.kernels.dates import interval
+from phantomdb.query._ext.values.dates import interval
 from phantomdb.query.values import Interval
 from phantomdb.query.values.datetimes import MICROSECONDS_PER_DAY
 

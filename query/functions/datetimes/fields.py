@@ -1,13 +1,13 @@
 """The digits of extract(), and date_trunc() of intervals and in a named zone.
 
-_ext/kernels/dates.pyx has the units, extract(), and date_trunc() of timestamps.
+_ext/values/dates.pyx has the units, extract(), and date_trunc() of timestamps.
 """
 
 from __future__ import annotations
 
 from datetime import datetime
 
-from phantomdb.query._ext.kernels.dates import UNITS, interval, missing_unit, truncate
+from phantomdb.query._ext.values.dates import UNITS, interval, missing_unit, truncate
 from phantomdb.query.functions.datetimes import zones
 from phantomdb.query.functions.datetimes.arithmetic import MICROSECONDS_PER_HOUR, MICROSECONDS_PER_SECOND
 from phantomdb.query.values import DATE, INTERVAL, Interval, Type

@@ -2,14 +2,14 @@
 
     to_char(2024-02-29 08:05, 'FMDay, FMDDth Month YYYY, HH12:MI AM')   ->   'Thursday, 29th February  2024, 08:05 AM'
 
-Patterns that need a calendar day raise InvalidDatetime for an interval. _ext/kernels/dates.pyx writes the parts.
+Patterns that need a calendar day raise InvalidDatetime for an interval. _ext/values/dates.pyx writes the parts.
 """
 
 from __future__ import annotations
 
 from functools import lru_cache, partial
 
-from phantomdb.query._ext.kernels.dates import compile_template, to_char
+from phantomdb.query._ext.values.dates import compile_template, to_char
 from phantomdb.query.functions.format_patterns import Part, parse
 
 _UPPER = (

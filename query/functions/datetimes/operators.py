@@ -1,6 +1,6 @@
 """Dates, times and intervals: operators, constructors, and the clock.
 
-_ext/kernels/dates.pyx, arithmetic.py, fields.py and parsing.py have the definitions. This module gives
+_ext/values/dates.pyx, arithmetic.py, fields.py and parsing.py have the definitions. This module gives
 each its names, types and DuckDB's SQL; duckdb_sql.py has the longer SQL.
 """
 
@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from phantomdb.core.support.clock import utc_now
 from phantomdb.query import context
-from phantomdb.query._ext.kernels import dates
-from phantomdb.query._ext.kernels.dates import to_local
-from phantomdb.query._ext.kernels.numerics import KERNELS, NumericSource
+from phantomdb.query._ext.values import dates
+from phantomdb.query._ext.values.dates import to_local
+from phantomdb.query._ext.values.numerics import KERNELS, NumericSource
 from phantomdb.query._ext.values.timestamps import is_infinite
 from phantomdb.query.errors import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.query.functions.datetimes import arithmetic, duckdb_sql, fields, formatting, parsing, zones

@@ -13,8 +13,8 @@ from datetime import timedelta, timezone, tzinfo
 from functools import lru_cache
 
 from phantomdb.query.errors import InvalidParameterValue
+from phantomdb.query.support.time_zones import abbreviated, abbreviations, zone_named
 from phantomdb.query.values import Interval
-from phantomdb.query.values.time_zones import abbreviated, abbreviations, zone_named
 
 
 @lru_cache(maxsize=256)

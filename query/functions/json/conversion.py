@@ -6,9 +6,9 @@ from functools import lru_cache, partial
 from operator import call
 
 from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.kernels.dates import write_timestamptz
-from phantomdb.query._ext.kernels.documents import inner, number_of
-from phantomdb.query._ext.rows.row_expressions import Strict
+from phantomdb.query._ext.values.dates import write_timestamptz
+from phantomdb.query._ext.values.documents import inner, number_of
+from phantomdb.query._ext.values.row_expressions import Strict
 from phantomdb.query._ext.values.timestamps import write_timestamp
 from phantomdb.query.values import Kind, Type
 from phantomdb.query.values.casts import Caster, fields_reader, writer

@@ -4,7 +4,7 @@
 
 A result has at least 16 significant digits, at least as many after the point as its arguments, and at most 1000.
 PostgreSQL stores numbers in groups of four digits and estimates by the first group, so this module does, too. A
-*weight* is the power of 10,000 of the first group. The rule for quotients is in _ext/kernels/numerics.pyx.
+*weight* is the power of 10,000 of the first group. The rule for quotients is in _ext/values/numerics.pyx.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from __future__ import annotations
 import math
 from decimal import Decimal
 
-from phantomdb.query._ext.kernels.numerics import GROUP, SCALE_MAX, SIGNIFICANT_DIGITS, first_group, scale_of
+from phantomdb.query._ext.values.numerics import GROUP, SCALE_MAX, SIGNIFICANT_DIGITS, first_group, scale_of
 
 _LOG10_OF_E = 0.434294481903252
 

@@ -2,14 +2,14 @@
 
     log(Infinity, Infinity)   NaN        NaN ^ 0   1
 
-The operators + - * / % have their rules in _ext/kernels/numerics.pyx.
+The operators + - * / % have their rules in _ext/values/numerics.pyx.
 """
 
 from __future__ import annotations
 
 from decimal import Decimal
 
-from phantomdb.query._ext.kernels.numerics import KERNELS
+from phantomdb.query._ext.values.numerics import KERNELS
 from phantomdb.query.errors import InvalidPowerArgument
 from phantomdb.query.values.numbers import EXACT, INFINITY, NAN
 

@@ -11,7 +11,7 @@ from functools import partial
 from typing import TypeVar
 
 from phantomdb.query._ext.kernels.texts import substring, trim
-from phantomdb.query._ext.rows.row_expressions import Staged
+from phantomdb.query._ext.values.row_expressions import Staged
 from phantomdb.query.errors import (
     ArraySubscriptError,
     CharacterNotInRepertoire,

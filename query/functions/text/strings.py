@@ -10,7 +10,7 @@ from functools import cache, partial
 from typing import Any, AnyStr
 
 from phantomdb.query._ext.kernels import texts
-from phantomdb.query._ext.rows.row_expressions import Staged
+from phantomdb.query._ext.values.row_expressions import Staged
 from phantomdb.query.errors import (
     InvalidParameterValue,
     ProgramLimitExceeded,

@@ -8,8 +8,8 @@ from typing import Any
 
 from phantomdb.query.functions.properties import Source
 from phantomdb.query.functions.registry import Like, Volatility, scalar
+from phantomdb.query.types.styles import Styles
 from phantomdb.query.values import TEXT, Type, array, casts
-from phantomdb.query.values.styles import Styles
 
 
 @lru_cache(maxsize=256)

@@ -14,7 +14,7 @@ from functools import cache, partial
 from hashlib import blake2b
 from typing import Any
 
-from phantomdb.query._ext.rows.row_expressions import interval_key
+from phantomdb.query._ext.values.row_expressions import interval_key
 from phantomdb.query.indexes.operator_classes import OperatorClass
 from phantomdb.query.types.keys import part_key
 from phantomdb.query.types.ranges.algebra import FINITE, Bound, Spans, hull, point

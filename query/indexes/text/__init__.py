@@ -7,5 +7,5 @@ bm25.py      the method behind USING bm25, which analyses texts itself and ranks
 documents.py the same lists for the texts inside documents, whose words analyzers.py finds
 paths.py     searches by the paths of documents, for the words and rows of selections.py
 
-query/_ext/search/ has the format of entries, their cache, and the work for each of them.
+query/library/_ext/search/ has the format of entries, their cache, and the work for each of them.
 """

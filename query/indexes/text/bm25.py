@@ -16,7 +16,6 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.query._ext.search.postings import add_vector, may_lack_positions
 from phantomdb.query.catalog.objects import Index, Table
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.functions.properties import Operation
@@ -29,6 +28,7 @@ from phantomdb.query.indexes.registry import method_of, register_index_method
 from phantomdb.query.indexes.terms import Sources, is_fixed, is_stored
 from phantomdb.query.indexes.text.method import VECTORS, LexemeMethod
 from phantomdb.query.indexes.text.search import K1, B, Field, ranked, union
+from phantomdb.query.library._ext.search.postings import add_vector, may_lack_positions
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
 from phantomdb.query.text_search import configurations
@@ -38,9 +38,9 @@ from phantomdb.query.values import BIGINT, Type, Value
 
 if TYPE_CHECKING:
     from phantomdb.query._ext.rows.index_search import EntryReader
-    from phantomdb.query._ext.search.bm25 import ScoredTerm
-    from phantomdb.query._ext.search.row_sets import Rows
     from phantomdb.query.indexes.implication import Premises
+    from phantomdb.query.library._ext.search.bm25 import ScoredTerm
+    from phantomdb.query.library._ext.search.row_sets import Rows
 
 STRUCTURE = "bm25"
 SCORE = "bm25 score"  # `<@>` once its index is known: (text, query, table, index, number of the column[, as of])

@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Annotated
 from msgspec import DecodeError, Meta, Struct, json, msgpack
 
 from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.query._ext.search.postings import add_counts
 from phantomdb.query.catalog.objects import FLEXIBLE_KEY, Index, Table
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.indexes.documents import LABELS, check_search_index
@@ -30,6 +29,7 @@ from phantomdb.query.indexes.text.analyzers import ANALYZERS, TEXT_LANGUAGES, an
 from phantomdb.query.indexes.text.bm25 import SCORE
 from phantomdb.query.indexes.text.search import Field
 from phantomdb.query.indexes.text.selections import Fields, Selection, Word, best_first, terms_of
+from phantomdb.query.library._ext.search.postings import add_counts
 from phantomdb.query.text_search import configurations
 from phantomdb.query.values import BYTES, TEXT, Kind, Value
 

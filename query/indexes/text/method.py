@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.search.postings import add_vector
 from phantomdb.query.catalog.objects import Index, Table
 from phantomdb.query.indexes.access import Access, Request
 from phantomdb.query.indexes.conditions import Condition
@@ -30,6 +29,7 @@ from phantomdb.query.indexes.registry import register_index_method
 from phantomdb.query.indexes.terms import Sources
 from phantomdb.query.indexes.text import ts_rank
 from phantomdb.query.indexes.text.search import Field
+from phantomdb.query.library._ext.search.postings import add_vector
 from phantomdb.query.plans import plan
 from phantomdb.query.text_search import configurations
 from phantomdb.query.types.text_search.types import TSVECTOR
@@ -37,7 +37,7 @@ from phantomdb.query.values import BYTES, INT, Type, Value
 
 if TYPE_CHECKING:
     from phantomdb.query._ext.rows.index_search import EntryReader
-    from phantomdb.query._ext.search.row_sets import Rows
+    from phantomdb.query.library._ext.search.row_sets import Rows
 
 RANK_COST = 0.1  # of ts_rank() from the entries of one row, in rows read in key order
 _INVERTED = Inverted()

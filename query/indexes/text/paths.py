@@ -19,10 +19,10 @@ from phantomdb.query.values import BYTES
 if TYPE_CHECKING:
     from phantomdb.cluster.searches.asking import InGroups
     from phantomdb.query._ext.rows.index_search import EntryReader
-    from phantomdb.query._ext.search.bm25 import ScoredTerm
     from phantomdb.query.catalog.objects import Table
     from phantomdb.query.indexes.layout import IndexLayout
     from phantomdb.query.indexes.text.search import Field
+    from phantomdb.query.library._ext.search.bm25 import ScoredTerm
 
 
 class TextLists:

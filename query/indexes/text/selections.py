@@ -12,8 +12,8 @@ from msgspec import Struct
 from phantomdb.query.indexes.text.search import Field, ranked, union
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.search.bm25 import ScoredTerm
-    from phantomdb.query._ext.search.row_sets import Rows
+    from phantomdb.query.library._ext.search.bm25 import ScoredTerm
+    from phantomdb.query.library._ext.search.row_sets import Rows
 
 Fields = Callable[[str], Field]  # by their paths
 

@@ -12,7 +12,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.search.bm25 import ScoredRows
 from phantomdb.query.errors import (
     ArraySubscriptError,
     InvalidParameterValue,
@@ -22,14 +21,15 @@ from phantomdb.query.errors import (
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.indexes.conditions import Condition
 from phantomdb.query.indexes.terms import Sources, is_fixed, is_stored, stored_expression
+from phantomdb.query.library._ext.search.bm25 import ScoredRows
 from phantomdb.query.plans import plan
 from phantomdb.query.text_search import queries
 from phantomdb.query.text_search.ranks import RANKS, checked_weights
 from phantomdb.query.values import INT, Kind
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.search.row_sets import Rows
     from phantomdb.query.indexes.text.search import Field
+    from phantomdb.query.library._ext.search.row_sets import Rows
 
 
 def ordering(parts: Sequence[plan.Expression], value: plan.Expression, sources: Sources) -> Condition | None:

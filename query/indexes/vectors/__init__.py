@@ -1,6 +1,6 @@
 """The index method behind USING hnsw and USING ivfflat: short codes of vectors, in lists under centres.
 
-    list entry   index | centre | row key    ->  the code of the row's vector (query/_ext/search/vector_codes.pyx)
+    list entry   index | centre | row key    ->  the code of the row's vector (vector_codes.pyx)
     pointer      index | POINTERS | row key  ->  centre, and the square of the vector's distance from the nearest
 
 A search computes a lower bound of the distance from each code in the nearest lists. The executor reads rows in the

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.search.vector_values import MAX_DIMENSIONS
 from phantomdb.query.errors import (
     DatatypeMismatch,
     FeatureNotSupported,
@@ -20,6 +19,7 @@ from phantomdb.query.indexes.vectors.centres import SETS
 from phantomdb.query.indexes.vectors.classes import CLASSES, STRUCTURE
 from phantomdb.query.indexes.vectors.entries import VectorLayout
 from phantomdb.query.indexes.vectors.ranking import nearest
+from phantomdb.query.library._ext.search.vector_values import MAX_DIMENSIONS
 
 if TYPE_CHECKING:
     from phantomdb.query._ext.rows.index_search import EntryReader

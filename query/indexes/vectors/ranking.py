@@ -15,16 +15,16 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.query import context
-from phantomdb.query._ext.search.pieces import pieces_of
-from phantomdb.query._ext.search.vector_search import Candidates
+from phantomdb.query._ext.rows.pieces import pieces_of
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.indexes.vectors.centres import LISTS, POINTERS, SETS, CentreSet, PackedSets, centre_name, codec_for
+from phantomdb.query.library._ext.search.vector_search import Candidates
 
 if TYPE_CHECKING:
     from phantomdb.query._ext.rows.index_search import EntryReader
-    from phantomdb.query._ext.search.vector_centres import Centres
     from phantomdb.query.indexes.keys import OrderedKeys
     from phantomdb.query.indexes.vectors.classes import VectorClass
+    from phantomdb.query.library._ext.search.vector_centres import Centres
 
 DEVIATIONS = 1.9  # between an estimate and its bound, as RaBitQ's authors choose it
 USUAL_EF_SEARCH = 40

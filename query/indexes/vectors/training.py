@@ -15,9 +15,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.support.stopping import check
-from phantomdb.query._ext.search.vector_centres import Centres
-from phantomdb.query._ext.search.vector_values import Mean
 from phantomdb.query.indexes.vectors.centres import CentreSet, Clusters, codec_for
+from phantomdb.query.library._ext.search.vector_centres import Centres
+from phantomdb.query.library._ext.search.vector_values import Mean
 from phantomdb.query.types.vectors.data_types import Vector
 
 if TYPE_CHECKING:

@@ -11,8 +11,8 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from phantomdb.query import context
-from phantomdb.query._ext.text.label_patterns import LabelStep, take_all
 from phantomdb.query.errors import ProgramLimitExceeded
+from phantomdb.query.library._ext.values.label_patterns import LabelStep, take_all
 from phantomdb.query.support.long_calls import check_call
 from phantomdb.query.types.ltree.labels import LEVELS_MAX, WORD, LtreeType, Word, syntax_error
 from phantomdb.query.types.registry import register

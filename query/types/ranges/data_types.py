@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterable
 from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
-from phantomdb.query._ext.values.usual_ranges import DATES, INTEGERS, MOMENTS, TIMESTAMPS, UsualRanges
 from phantomdb.query.errors import NullValueNotAllowed
+from phantomdb.query.library._ext.values.usual_ranges import DATES, INTEGERS, MOMENTS, TIMESTAMPS, UsualRanges
 from phantomdb.query.types import Cast, DataType
 from phantomdb.query.types.ranges import algebra, syntax
 from phantomdb.query.types.ranges.algebra import AFTER, AT, BEFORE, HIGHEST, LOWEST, Span, Spans
@@ -25,7 +25,7 @@ from phantomdb.query.values.coercion import Context
 
 if TYPE_CHECKING:
     from phantomdb.query.types.ranges.values import Bounds, Multirange, Range
-    from phantomdb.query.values.styles import Styles
+    from phantomdb.query.types.styles import Styles
 
 RECENT_CHARACTERS = 20_000
 RECENT_MIN = 16  # values, however long

@@ -11,7 +11,7 @@ from itertools import product
 from typing import Any
 
 from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.rows.row_expressions import Staged
+from phantomdb.query._ext.values.row_expressions import Staged
 from phantomdb.query.errors import InvalidRange, NullValueNotAllowed, SyntaxFailure
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import Derived, FunctionKind, Overload, Pattern, register, scalar

@@ -10,7 +10,7 @@ from operator import attrgetter
 from typing import Any
 
 from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.kernels.numerics import int_in_range
+from phantomdb.query._ext.values.numerics import int_in_range
 from phantomdb.query._ext.values.timestamps import write_timestamp
 from phantomdb.query.errors import InvalidRange
 from phantomdb.query.types.keys import key_of, part_key

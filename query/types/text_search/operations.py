@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Any
 
-from phantomdb.query._ext.text_search import tsvector
 from phantomdb.query.errors import (
     EmptyString,
     NullValueNotAllowed,
 )
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import FunctionKind, Overload, register, scalar
+from phantomdb.query.library._ext.text_search import tsvector
 from phantomdb.query.text_search import queries, vectors
 from phantomdb.query.text_search.queries import AND, NOT, OR, Operator
 from phantomdb.query.text_search.ranks import RANKS, Rank, checked_weights, matches

@@ -12,9 +12,9 @@ import phantomdb
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.errors import CorruptionError, InvalidParameterValue, RetryableConflict, UndefinedObject
 from phantomdb.query._ext.rows.index_search import EntryReader
-from phantomdb.query._ext.search.postings import add_counts, add_vector
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.indexes.text.search import Field, ranked
+from phantomdb.query.library._ext.search.postings import add_counts, add_vector
 from phantomdb.query.text_search import query_syntax
 from phantomdb.query.text_search.configurations import configuration
 from tests.support.indexes import by_index, column, plan_of

@@ -14,7 +14,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.errors import RetryableConflict
 from phantomdb.query._ext.rows.index_search import EntryReader
-from phantomdb.query._ext.search.pieces import EntryBatch, pieces_of
+from phantomdb.query._ext.rows.pieces import EntryBatch, pieces_of
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.catalog.objects import Index, Table
 from phantomdb.query.indexes.keys import after

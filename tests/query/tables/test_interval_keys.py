@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.query._ext.rows.row_expressions import interval_key
+from phantomdb.query._ext.values.row_expressions import interval_key
 from phantomdb.query.errors import UniqueViolation
 from phantomdb.query.values import Interval, Kind
 from phantomdb.query.values.ordering import MICROSECONDS_PER_DAY, equal_intervals

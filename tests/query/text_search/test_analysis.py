@@ -7,10 +7,10 @@ from itertools import product
 
 import pytest
 
-from phantomdb.query._ext.text_search.analyzer import Analyzer
-from phantomdb.query._ext.text_search.parser import tokens
-from phantomdb.query._ext.text_search.tsvector import entries, from_entries, lexeme_count, position_count
 from phantomdb.query.errors import ProgramLimitExceeded, UndefinedObject
+from phantomdb.query.library._ext.text_search.analyzer import Analyzer
+from phantomdb.query.library._ext.text_search.parser import tokens
+from phantomdb.query.library._ext.text_search.tsvector import entries, from_entries, lexeme_count, position_count
 from phantomdb.query.text_search.configurations import LANGUAGES, configuration
 
 BLANK = 12

@@ -9,8 +9,8 @@ from itertools import product
 import pytest
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.query._ext.values.usual_ranges import INTEGERS, UsualRanges
 from phantomdb.query.indexes.intervals.classes import RangeClass
+from phantomdb.query.library._ext.values.usual_ranges import INTEGERS, UsualRanges
 from phantomdb.query.types.ranges.algebra import AT, BEFORE, FINITE, HIGHEST, LOWEST
 from phantomdb.query.types.ranges.data_types import BUILT_IN, SpanType, span_type
 from phantomdb.query.values import Kind, Type

@@ -10,7 +10,7 @@ import pytest
 
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query import errors as e
-from phantomdb.query.values.time_zones import abbreviations, names, zone_named
+from phantomdb.query.support.time_zones import abbreviations, names, zone_named
 from tests.support.sql.database import sql_database
 
 

@@ -14,7 +14,8 @@ from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Sequence, Table, View
 from phantomdb.query.context import caller as context_caller
 from phantomdb.query.context import current
-from phantomdb.query.values import Interval, Kind, Type, time_zones
+from phantomdb.query.support import time_zones
+from phantomdb.query.values import Interval, Kind, Type
 
 
 @table(

@@ -10,7 +10,7 @@ from random import Random
 import pytest
 
 from phantomdb.query._ext.kernels import collections
-from phantomdb.query._ext.kernels.numerics import NumericExtreme
+from phantomdb.query._ext.values.numerics import NumericExtreme
 from phantomdb.query.functions.long_arrays import indexed
 from phantomdb.query.values import NUMERIC, TEXT, array
 from phantomdb.query.values.casts import to_text

@@ -21,7 +21,7 @@ from phantomdb.core._ext.codec.numeric cimport int128, narrow
 from phantomdb.core._ext.codec.objects cimport scalar_append
 from phantomdb.core._ext.codec.scalars cimport (Buffer, Civil, DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, VALUE_INTERVAL,
                                                 buffer_init, civil_from_days, days_from_civil, moment_text)
-from ..values.timestamps cimport in_zone, is_infinite, with_zone
+from .timestamps cimport in_zone, is_infinite, with_zone
 
 import decimal
 
@@ -29,10 +29,10 @@ from phantomdb.query.errors import (DatetimeOutOfRange, DivisionByZero, FeatureN
                                     InvalidParameterValue)
 from phantomdb.query.values import DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, Interval
 from phantomdb.query.values.infinite import infinite
-from phantomdb.query.values.time_zones import zone_named
+from phantomdb.query.support.time_zones import zone_named
 
-from ..rows.call_checks import statement as _statement
-from ..values.timestamps import write_timestamp
+from ..support.call_checks import statement as _statement
+from .timestamps import write_timestamp
 
 import_datetime()
 

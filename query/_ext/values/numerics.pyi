@@ -4,7 +4,7 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any, TypeAlias
 
-from phantomdb.query._ext.rows.row_expressions import RowExpression
+from phantomdb.query._ext.values.row_expressions import RowExpression
 from phantomdb.query.types import Type
 
 _Root: TypeAlias = Callable[[Decimal, int], Decimal]

@@ -16,7 +16,7 @@ from libc.string cimport memcpy, memset
 from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
 from .distances cimport (ALONG, BLOCK_CODES, ERROR, PACKED_FACTORS, SCALE, SQUARE, STORED_FACTORS, best_kernels,
                          kernels_t)
-from .pieces cimport EntryBatch, batch_key, batch_value
+from ...._ext.rows.pieces cimport EntryBatch, batch_key, batch_value
 
 cdef enum:
     LEAST_BITS = 256                 # a shorter vector is filled with zeros: the error falls with the bits

@@ -8,9 +8,9 @@ from random import Random
 import pytest
 
 from phantomdb.query import context
-from phantomdb.query._ext.kernels import dates
-from phantomdb.query._ext.kernels.numerics import KERNELS, NumericSource
-from phantomdb.query._ext.rows.row_expressions import interval_key
+from phantomdb.query._ext.values import dates
+from phantomdb.query._ext.values.numerics import KERNELS, NumericSource
+from phantomdb.query._ext.values.row_expressions import interval_key
 from phantomdb.query._ext.values.timestamps import write_time
 from phantomdb.query.functions.datetimes.formatting import PATTERNS, formatted
 from phantomdb.query.values import Interval

@@ -19,7 +19,7 @@ from libc.stddef cimport size_t
 from collections import OrderedDict
 from threading import Lock
 
-from ..rows.row_reader cimport ROWS_PREFIX, _Rows
+from .row_reader cimport ROWS_PREFIX, _Rows
 from phantomdb.core._ext.storage.cursors.cursor cimport Cursor, RangeTombstone
 from phantomdb.core._ext.storage.cursors.scan cimport Row
 from phantomdb.core._ext.storage.engine cimport Engine

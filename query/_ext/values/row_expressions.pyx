@@ -15,7 +15,7 @@ from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE, PyTuple_New, PyTu
 from libc.math cimport isfinite
 from libc.stdlib cimport calloc, free
 
-from .call_checks cimport after_call
+from ..support.call_checks cimport after_call
 from phantomdb.core._ext.support.work_limit cimport admitted
 
 from decimal import Decimal
@@ -466,6 +466,11 @@ def interval_key(value):
 
 def same(value):
     return value
+
+
+def array_key(key, items):
+    cdef bint is_plain = key is same
+    return [(1,) if item is None else (0, item if is_plain else key(item)) for item in items]
 
 
 def number_comparison(name):

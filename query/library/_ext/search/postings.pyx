@@ -19,7 +19,7 @@ from ..text_search.tsvector cimport (POSITION_MAX, WEIGHT_SHIFT, Entry, Vector, 
                                      position_at)
 from phantomdb.core._ext.codec.key_values cimport put_guarded_text
 from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_byte, buffer_free, buffer_init
-from .pieces cimport EntryBatch, batch_key, batch_value
+from ...._ext.rows.pieces cimport EntryBatch, batch_key, batch_value
 
 cdef enum:
     STACK_BYTES = 256

@@ -16,8 +16,8 @@ from libc.stdint cimport uint64_t
 from libc.stdlib cimport atoll
 from libc.string cimport memcpy
 
-from ..rows.call_checks cimport after_call
-from ..rows.row_expressions cimport Constant, RowExpression
+from ..support.call_checks cimport after_call
+from .row_expressions cimport Constant, RowExpression
 from phantomdb.core._ext.support.work_limit cimport admitted
 from phantomdb.core._ext.codec.numeric cimport NARROW_DIGITS, Numeric, int128, narrow
 
@@ -26,7 +26,7 @@ import decimal
 from phantomdb.query.errors import (DivisionByZero, FeatureNotSupported, InvalidTextRepresentation,
                                     NumericValueOutOfRange)
 
-from ..rows.row_expressions import number_comparison, numbers_compare
+from .row_expressions import number_comparison, numbers_compare
 
 cdef extern from *:
     bint PyUnicode_IS_ASCII(object text) noexcept

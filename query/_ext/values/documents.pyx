@@ -5,7 +5,7 @@ None that stands for null inside a document.
 """
 cimport cython
 
-from ..rows.call_checks cimport after_call
+from ..support.call_checks cimport after_call
 from phantomdb.core._ext.support.work_limit cimport admitted
 
 from contextvars import ContextVar

@@ -132,6 +132,9 @@ def float_key(value: float | Decimal) -> object:
 def interval_key(value: tuple[int, int, int]) -> int:
     """The length in microseconds, with 30 days to a month."""
 
+def array_key(key: Callable[[Any], object], items: Iterable[object]) -> list[tuple[object, ...]]:
+    """The sort key of an array whose elements have `key`."""
+
 def same(value: _Value) -> _Value:
     """The sort key of values that Python compares in our order."""
 

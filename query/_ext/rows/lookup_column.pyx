@@ -9,8 +9,8 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 
-from ..rows.row_format cimport RowFormat, RowValues, row_values_free, row_values_init
-from ..rows.sorted_entries cimport key_order
+from .row_format cimport RowFormat, RowValues, row_values_free, row_values_init
+from .sorted_entries cimport key_order
 from phantomdb.core._ext.storage.cursors.cursor cimport compare_keys
 from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
 from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES

@@ -1,1 +1,0 @@
-"""Search of texts, vectors and columns without an index: the work for each entry, and for each dimension."""

@@ -1,0 +1,1 @@
+"""The limits of each thread, by which a statement stops in the middle of a long call."""

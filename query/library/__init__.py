@@ -1,0 +1,1 @@
+"""PostgreSQL's functions, the special types, text search, and their index methods."""

@@ -1,0 +1,1 @@
+"""The work for each value of hstore, ltree, ranges, hashes and statistics."""
