@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.frontends.graphql.schema.names import Names, type_name
 from phantomdb.query.catalog.objects import DEFAULT_SCHEMA
-from phantomdb.query.types.ranges.data_types import RangeType, SpanType
+from phantomdb.query.types.ranges.interface import AbstractRange
 from phantomdb.query.values import Type, class_of, in_documents
 
 if TYPE_CHECKING:
@@ -114,8 +114,8 @@ class _Module:
         """The class of the values that sql() gives."""
         if enumeration is not None and type_.element is None:
             return self._enumeration(enumeration)
-        if isinstance(spans := type_.data_type, SpanType):
-            name = "Range" if isinstance(spans, RangeType) else "Multirange"
+        if isinstance(spans := type_.data_type, AbstractRange):
+            name = "Range" if type_ == spans.range_type else "Multirange"
             return f"{self._imported('phantomdb', name)}[{self._annotation(spans.element_type)}]"
         if type_.name == "hstore":
             text = self._imported("builtins", "str")

@@ -316,8 +316,8 @@ class Catalog:
 
     def find_configuration(self, database: int, search_path: Sequence[str], text: str) -> SearchConfiguration | None:
         """The user's configuration of text search that a constant names. A built-in one comes first."""
+        from phantomdb.query.catalog.search_configurations import NAMES, bare_name
         from phantomdb.query.functions.text.quoting import parse_ident
-        from phantomdb.query.text_search.configurations import NAMES, bare_name
 
         with suppress(InvalidParameterValue):
             *schemas, name = parse_ident(text)
@@ -329,8 +329,8 @@ class Catalog:
     def regconfig(self, number: int) -> str | None:
         """The value that stands for a user's configuration; None for any other id. It has the whole name and all
         mappings, so an index or another node computes lexemes without a catalog."""
+        from phantomdb.query.catalog.search_configurations import own_value
         from phantomdb.query.functions.text.quoting import quote_ident
-        from phantomdb.query.text_search.configurations import own_value
 
         if not isinstance(item := self.objects.get(number), SearchConfiguration):
             return None

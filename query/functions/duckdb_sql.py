@@ -30,6 +30,15 @@ from phantomdb.query.values import Type
 PYTHON, DIVIDE, VARIANCE, DISTINCT, ORDER, NULLS, TAIL, EACH = (
     f"\0{name}\0" for name in ("python", "divide", "variance", "distinct", "order", "nulls", "tail", "each")
 )
+# The aggregates whose SQL may have VARIANCE: whether each is of a sample, and whether it is a standard deviation.
+VARIANCES = {
+    "stddev": (True, True),
+    "stddev_samp": (True, True),
+    "stddev_pop": (False, True),
+    "variance": (True, False),
+    "var_samp": (True, False),
+    "var_pop": (False, False),
+}
 # LOCAL and TIMESTAMPTZ_OF begin a call and need its closing parenthesis. Both give microseconds since
 # 1970: LOCAL those of the local time of a timestamptz, TIMESTAMPTZ_OF those of the timestamptz of a local time.
 LOCAL, TIMESTAMPTZ_OF, IS_UTC, LOCAL_IN, TIMESTAMPTZ_IN = (

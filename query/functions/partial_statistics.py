@@ -8,10 +8,10 @@ from decimal import Decimal
 
 from phantomdb.query._ext.values.numerics import NumericVariance, variance_of
 from phantomdb.query.functions.aggregates import aggregate
-from phantomdb.query.functions.duckdb_sql import TAIL
+from phantomdb.query.functions.duckdb_sql import TAIL, VARIANCES
 from phantomdb.query.functions.numbers.arithmetic import INTEGERS, numeric_root
 from phantomdb.query.functions.properties import Digits
-from phantomdb.query.functions.statistics import OF_MOMENTS, VARIANCES, Moments, finite_sql, squarable
+from phantomdb.query.functions.statistics import OF_MOMENTS, Moments, finite_sql, squarable
 from phantomdb.query.values import BIGINT, DOUBLE, NUMERIC, TEXT, Type, array
 from phantomdb.query.values.numbers import WITH_NAN
 

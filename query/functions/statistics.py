@@ -17,7 +17,7 @@ from phantomdb.query._ext.kernels.collections import Count, Mode, OrderedSet
 from phantomdb.query._ext.values.numerics import NumericVariance
 from phantomdb.query.errors import InvalidParameterValue, NumericValueOutOfRange
 from phantomdb.query.functions.aggregates import aggregate
-from phantomdb.query.functions.duckdb_sql import EACH, ORDER, TAIL, VARIANCE, once
+from phantomdb.query.functions.duckdb_sql import EACH, ORDER, TAIL, VARIANCE, VARIANCES, once
 from phantomdb.query.functions.numbers.arithmetic import INTEGERS, numeric_root
 from phantomdb.query.functions.properties import Digits, Operation
 from phantomdb.query.functions.registry import DuckDBSql, Like
@@ -27,7 +27,6 @@ from phantomdb.query.values import BIGINT, DOUBLE, INTERVAL, NUMERIC, Interval, 
 from phantomdb.query.values.ordering import sort_key
 
 SQUARED_DIGITS = 15  # of a numeric whose squares DuckDB can sum in 128 bits
-VARIANCES: dict[str, tuple[bool, bool]] = {}  # by name: is it of a sample, is it a standard deviation
 OF_MOMENTS: dict[str, Callable[[Moments], float | None]] = {}  # the result of each aggregate of floats
 
 # -------------------------------------------------------------------- variance
@@ -91,15 +90,16 @@ def finite_sql(name: str) -> DuckDBSql:
     return f"CASE WHEN {has_overflown} THEN {overflow} ELSE {value} + 0 * {total} END"  # DuckDB gives 0 for one NaN
 
 
-for _name, _duckdb, _is_sample, _is_deviation, _summary in (
-    ("stddev", "stddev_samp", True, True, "the standard deviation of a sample"),
-    ("stddev_samp", "stddev_samp", True, True, "the standard deviation of a sample"),
-    ("stddev_pop", "stddev_pop", False, True, "the standard deviation of the population"),
-    ("variance", "var_samp", True, False, "the variance of a sample"),
-    ("var_samp", "var_samp", True, False, "the variance of a sample"),
-    ("var_pop", "var_pop", False, False, "the variance of the population"),
+for _name, _duckdb, _summary in (
+    ("stddev", "stddev_samp", "the standard deviation of a sample"),
+    ("stddev_samp", "stddev_samp", "the standard deviation of a sample"),
+    ("stddev_pop", "stddev_pop", "the standard deviation of the population"),
+    ("variance", "var_samp", "the variance of a sample"),
+    ("var_samp", "var_samp", "the variance of a sample"),
+    ("var_pop", "var_pop", "the variance of the population"),
 ):
-    VARIANCES[_name], OF_MOMENTS[_name] = (_is_sample, _is_deviation), _variance(_is_sample, _is_deviation)
+    _is_sample, _is_deviation = VARIANCES[_name]
+    OF_MOMENTS[_name] = _variance(_is_sample, _is_deviation)
     for _type in (*INTEGERS, NUMERIC):
         aggregate(
             _name,

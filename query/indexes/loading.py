@@ -17,7 +17,7 @@ BUILT_IN: dict[str, tuple[str, ...]] = {
     "collated": ("indexes.collated",),
     "document_texts": ("indexes.text.documents",),
     "document_vectors": ("indexes.vectors.documents",),
-    "intervals": ("indexes.intervals.method",),
+    "intervals": ("indexes.intervals.method", "indexes.interval_classes"),
     "inverted": (
         "indexes.inverted.values",
         "indexes.inverted.json",

@@ -168,6 +168,10 @@ class IndexMethod:
             formats.append(" ".join(map(str, words)).strip())
         return tuple(formats)
 
+    def scored_part(self, index: Index, table: Table, text: plan.Expression) -> int | None:
+        """The number of the part whose statistics score this text (scoring.py); None: the index has no such part."""
+        return None
+
     def layout(self, index: Index, table: Table, positions: dict[int, int]) -> IndexLayout:
         """How rows become entries. `positions`: of the table's columns in a row, by their ids."""
         parts = self.parts(index, table)

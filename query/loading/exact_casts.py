@@ -15,7 +15,7 @@ from functools import partial
 from typing import cast
 
 from phantomdb.query.errors import InvalidParameterValue
-from phantomdb.query.types.ranges.data_types import SpanType
+from phantomdb.query.types.ranges.interface import AbstractRange
 from phantomdb.query.values import DOUBLE, INTERVAL, NUMERIC, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, Kind, Type, array
 from phantomdb.query.values.casts import caster, to_text
 from phantomdb.query.values.records import read_record
@@ -50,7 +50,7 @@ def may_change(source: Type, target: Type) -> bool:
     if target.composite is not None:
         return source.kind is Kind.TEXT and any(may_change(TEXT, field) for field in target.composite.types)
     if not target.is_primitive and target.name != "money":
-        if isinstance(span := target.data_type, SpanType):
+        if isinstance(span := target.data_type, AbstractRange):
             return source.kind is Kind.TEXT and may_change(TEXT, span.element_type)
         return source.kind is Kind.TEXT and target.name == _ZONED_TIME.name
     if target.kind is Kind.FLOAT:
@@ -80,7 +80,7 @@ def exact_caster(source: Type, target: Type) -> Cast:
         return lambda text: _of_elements(convert, split(text))
     if target.composite is not None:
         return partial(_of_fields, assign, [exact_caster(TEXT, field) for field in target.composite.types])
-    if isinstance(span := target.data_type, SpanType):
+    if isinstance(span := target.data_type, AbstractRange):
         return partial(_of_bounds, assign, span, exact_caster(TEXT, span.element_type))
     if source.kind is Kind.FLOAT and target.kind is not Kind.FLOAT:
         return partial(_of_float, source, target)
@@ -134,7 +134,7 @@ def _of_texts(type_: Type) -> Type:
     return TEXT if type_.element is None else array(_of_texts(type_.element))
 
 
-def _of_bounds(assign: Cast, span: SpanType, check: Cast, text: object) -> object:
+def _of_bounds(assign: Cast, span: AbstractRange, check: Cast, text: object) -> object:
     kept = assign(text)
     for written in () if kept is None else type(span).read(str(text)):
         check(written.lower)

@@ -16,8 +16,8 @@ from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import UndefinedObject
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.indexes.implication import Premises
+from phantomdb.query.indexes.scoring import ROW_SCORE, SCORE, STRUCTURE, scoring_index
 from phantomdb.query.indexes.terms import stored_expression
-from phantomdb.query.indexes.text.bm25 import ROW_SCORE, SCORE, STRUCTURE, scoring_index
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.conditions import conjuncts
 from phantomdb.query.plans.rewrite import columns_of, substitute, transform, walk

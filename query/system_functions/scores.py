@@ -21,7 +21,8 @@ from phantomdb.query.functions.registry import Like, Volatility, scalar
 from phantomdb.query.indexes.conditions import Condition
 from phantomdb.query.indexes.method import Search
 from phantomdb.query.indexes.registry import method_of
-from phantomdb.query.indexes.text.bm25 import METHOD, ROW_SCORE, SCORE
+from phantomdb.query.indexes.scoring import ROW_SCORE, SCORE
+from phantomdb.query.indexes.text.bm25 import METHOD
 from phantomdb.query.planning.scores import NO_INDEX
 from phantomdb.query.plans import plan
 from phantomdb.query.tables.as_of import begin_at, past_timestamp

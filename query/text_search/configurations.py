@@ -14,21 +14,21 @@ from collections.abc import Iterable
 from functools import cache, cached_property, lru_cache
 from pathlib import Path
 
+from phantomdb.query.catalog.search_configurations import (
+    BEFORE_MAPPINGS,
+    LANGUAGES,
+    NAMES,
+    SIMPLE,
+    UNACCENT,
+    Mappings,
+    bare_name,
+)
 from phantomdb.query.errors import ProgramLimitExceeded, UndefinedObject
 from phantomdb.query.library._ext.text_search.analyzer import Analyzer, lower
 from phantomdb.query.text_search import tokens
 from phantomdb.query.text_search.accents import unaccent
 from phantomdb.query.text_search.stemmers import SNOWBALL, stemmer
 
-SIMPLE, UNACCENT = "simple", "unaccent"  # the second is the dictionary of that extension
-Mappings = tuple[tuple[int, tuple[str, ...]], ...]  # kinds of tokens, each with the names of its dictionaries
-BEFORE_MAPPINGS = "\x1f"
-LANGUAGES = tuple(
-    """arabic armenian basque catalan danish dutch english finnish french german greek hindi hungarian indonesian irish
-    italian lithuanian nepali norwegian portuguese romanian russian serbian spanish swedish tamil turkish
-    yiddish""".split()
-)
-NAMES = (SIMPLE, *LANGUAGES)
 _WITH_ENGLISH = frozenset({"hindi", "russian"})  # their words in ASCII are taken for English
 _STOP_WORDS = Path(__file__).with_name("stop_words")  # importlib.resources would import tempfile, zipfile and more
 _STEMMED_BYTES_MAX = 1000
@@ -113,21 +113,9 @@ class OwnConfiguration(Configuration):
         return None
 
 
-def own_value(name: str, mappings: Mappings) -> str:
-    """Returns the regconfig of a user's configuration. Stored plans and rows have it, so its form must not change."""
-    return name + BEFORE_MAPPINGS + " ".join([f"{kind}={','.join(chain)}" for kind, chain in mappings])
-
-
 _own_configuration = lru_cache(64)(OwnConfiguration)
 _dictionary = cache(Dictionary)
 _CONFIGURATIONS: dict[str, Configuration] = {}
-
-
-def bare_name(name: str) -> str:
-    """Returns what a name in SQL's spelling means, without the schema pg_catalog."""
-    parts = [part.strip() for part in name.split(".")]
-    parts = [part[1:-1] if part.startswith('"') and part.endswith('"') else part.lower() for part in parts]
-    return ".".join(parts[1:] if parts[0] == "pg_catalog" and len(parts) == 2 else parts)
 
 
 def configuration(name: str) -> Configuration:

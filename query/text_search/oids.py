@@ -6,7 +6,7 @@ below 10000, so that no program takes them for a user's.
 
 from __future__ import annotations
 
-from phantomdb.query.text_search.configurations import LANGUAGES, SIMPLE
+from phantomdb.query.catalog.search_configurations import LANGUAGES, SIMPLE
 
 PARSER, PARSER_OID = "default", 3722
 TEMPLATE_OIDS = {SIMPLE: 3727, "snowball": 8800}

@@ -13,8 +13,9 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from phantomdb.query.catalog.search_configurations import NAMES, SIMPLE
 from phantomdb.query.text_search import vectors
-from phantomdb.query.text_search.configurations import NAMES, SIMPLE, Configuration, configuration
+from phantomdb.query.text_search.configurations import Configuration, configuration
 
 _UMLAUT = re.compile("(?<=[aou])e")  # which Snowball 3 drops in German
 _ROMANIAN = str.maketrans("\u015f\u0219\u0163\u021b", "sstt")  # it has commas in place of cedillas

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from phantomdb.query.catalog.search_configurations import UNACCENT
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.functions.duckdb_sql import ASCII, fast
 from phantomdb.query.functions.registry import scalar
 from phantomdb.query.text_search.accents import unaccent
-from phantomdb.query.text_search.configurations import UNACCENT
 from phantomdb.query.types.text_search.types import REGDICTIONARY
 from phantomdb.query.values import TEXT
 

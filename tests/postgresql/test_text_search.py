@@ -14,7 +14,7 @@ import pytest
 import phantomdb
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.system.expressions import string_text as quoted
-from phantomdb.query.text_search.configurations import LANGUAGES
+from phantomdb.query.catalog.search_configurations import LANGUAGES
 from tests.support.paths import ROOT
 from tests.support.postgresql.answers import complaint, judge_of, ours, theirs
 from tests.support.postgresql.server import PostgresServer

@@ -24,7 +24,7 @@ from phantomdb.frontends.graphql.schema.model import (
 )
 from phantomdb.frontends.graphql.schema.names import Names
 from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.types.ranges.data_types import SpanType
+from phantomdb.query.types.ranges.interface import AbstractRange
 from phantomdb.query.values import BOOL, Composite, Type
 
 HAS = "has"  # the condition that a range contains an element
@@ -46,7 +46,7 @@ def entity_of_type(catalog: Catalog, types: TypeNames, type_: Type) -> Entity | 
     one = type_.element or type_
     if one.is_primitive or not one.data_type.graphql_form:
         return None
-    if isinstance(span := one.data_type, SpanType):
+    if isinstance(span := one.data_type, AbstractRange):
         if span.graphql_form == "multirange" and one is not type_:
             return None
         one = span.range_type

@@ -16,6 +16,7 @@ from phantomdb.query.catalog.alteration import can_change_in_place
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.dependencies import index_columns_of, parts, with_parts_replaced
 from phantomdb.query.catalog.objects import Column, SearchConfiguration, Table
+from phantomdb.query.catalog.search_configurations import NAMES, UNACCENT, bare_name
 from phantomdb.query.catalog.types.replaced_values import replace_by_rewriting, replace_in_place
 from phantomdb.query.catalog.work import Change, RowWork
 from phantomdb.query.errors import (
@@ -29,7 +30,7 @@ from phantomdb.query.errors import (
 from phantomdb.query.functions.text.quoting import quote_ident
 from phantomdb.query.plans import plan
 from phantomdb.query.text_search import tokens
-from phantomdb.query.text_search.configurations import NAMES, UNACCENT, bare_name, configuration, dictionary
+from phantomdb.query.text_search.configurations import configuration, dictionary
 from phantomdb.query.text_search.oids import PARSER
 from phantomdb.query.values import Type
 

@@ -35,7 +35,7 @@ def _multirange_name(name: str) -> str:
 
 def type_of_range(catalog: Catalog, item: UserRange) -> Type:
     """The type that the object stands for."""
-    from phantomdb.query.types.ranges.user_types import types_of
+    from phantomdb.query.types.ranges.interface import types_of
 
     partner = catalog.objects[item.partner]
     assert isinstance(partner, UserRange)

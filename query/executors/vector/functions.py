@@ -451,13 +451,11 @@ class StatementFunctions:
         return self._with_zone(text)
 
     def _variance(self, resolved: Resolved) -> str:
-        from phantomdb.query.functions.statistics import VARIANCES
-
         scale, gives_scale = resolved.arguments[0].scale or 0, resolved.result == INT
         name = f"{'scale of ' * gives_scale}{resolved.overload.name} of sums with scale {scale}"
         self._functions.ensure(
             name,
-            variance_kernel(*VARIANCES[resolved.overload.name], gives_scale=gives_scale),
+            variance_kernel(*duckdb_sql.VARIANCES[resolved.overload.name], gives_scale=gives_scale),
             (BIGINT, decimal(DECIMAL_DIGITS_MAX, scale), decimal(DECIMAL_DIGITS_MAX, 2 * scale)),
             resolved.result,
             scale=_scale_of(resolved),

@@ -268,22 +268,3 @@ def truncated_timestamptz(arguments: Sequence[str], _types: Sequence[Type], _res
         f"CASE WHEN {IS_UTC} THEN make_timestamptz(epoch_us({_truncated(unit, without_zone(arguments[1]))})) "
         f"ELSE {once([f'epoch_us({arguments[1]})', f'{LOCAL}{arguments[1]})'], body)} END"
     )
-
-
-# ---- to_char
-
-_SPECIFIERS = {"YYYY": "%Y", "MM": "%m", "DD": "%d", "HH24": "%H", "MI": "%M", "SS": "%S", "US": "%f"}
-_SPECIFIERS |= {separator: separator for separator in "-/:. "}
-
-
-def written(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
-    """to_char() of a template that has only numbers of fixed width and separators; None for any other."""
-    from phantomdb.query.functions.datetimes.formatting import parts_of
-
-    template = text_of(arguments[1])
-    known = [part.text for part in parts_of(template or "") if part.text in _SPECIFIERS]
-    if not template or "".join(known) != template:
-        return None
-    pieces = "".join(_SPECIFIERS[piece] for piece in known)
-    value = local(arguments[0]) if types[0].kind is Kind.TIMESTAMPTZ else arguments[0]
-    return f"strftime({value}, '{pieces}')"

@@ -1,6 +1,6 @@
 """Dates, times and intervals: operators, constructors, and the clock.
 
-_ext/values/dates.pyx, arithmetic.py, fields.py and parsing.py have the definitions. This module gives
+_ext/values/dates.pyx, arithmetic.py and fields.py have the definitions. This module gives
 each its names, types and DuckDB's SQL; duckdb_sql.py has the longer SQL.
 """
 
@@ -19,19 +19,16 @@ from phantomdb.query._ext.values.dates import to_local
 from phantomdb.query._ext.values.numerics import KERNELS, NumericSource
 from phantomdb.query._ext.values.timestamps import is_infinite
 from phantomdb.query.errors import DatetimeOutOfRange, InvalidParameterValue
-from phantomdb.query.functions.datetimes import arithmetic, duckdb_sql, fields, formatting, parsing, zones
-from phantomdb.query.functions.numbers import formats
+from phantomdb.query.functions.datetimes import arithmetic, duckdb_sql, fields, zones
 from phantomdb.query.functions.properties import Operation, Source
 from phantomdb.query.functions.registry import DuckDBSql, Pattern, Volatility, scalar
 from phantomdb.query.values import (
-    BIGINT,
     BOOL,
     DATE,
     DOUBLE,
     INT,
     INTERVAL,
     NUMERIC,
-    REAL,
     TEXT,
     TIME,
     TIMESTAMP,
@@ -565,11 +562,6 @@ def _statement_started() -> datetime:
     return statement.statement_started or statement.now
 
 
-def _time_of_day() -> str:
-    template = "Dy Mon DD HH24:MI:SS.US YYYY TZ"
-    return formatting.formatted(utc_now(), template) or ""
-
-
 _scalar(
     "now",
     (),
@@ -626,17 +618,6 @@ _scalar(
     depends_on=Source.CLOCK,
 )
 _scalar(
-    "timeofday",
-    (),
-    TEXT,
-    _time_of_day,
-    None,
-    VOLATILE,
-    summary="clock_timestamp as text",
-    is_traceless=True,
-    depends_on=Source.CLOCK,
-)
-_scalar(
     "current_date",
     (),
     DATE,
@@ -669,66 +650,6 @@ _scalar(
     depends_on=Source.CLOCK,
 )
 
-
-# ---- as text
-
-
-def _format_real(value: float, template: str) -> str | None:
-    return formats.format_float(value, template, REAL.bits)
-
-
-for _type, _python, _volatility in (
-    (TIMESTAMP, formatting.formatted, IMMUTABLE),
-    (TIMESTAMPTZ, formatting.formatted, STABLE),
-    (INTERVAL, formatting.formatted, IMMUTABLE),
-    (TIME, formatting.formatted, IMMUTABLE),
-    (INT, formats.format_int, IMMUTABLE),
-    (BIGINT, formats.format_int, IMMUTABLE),
-    (NUMERIC, formats.format_numeric, IMMUTABLE),
-    (REAL, _format_real, IMMUTABLE),
-    (DOUBLE, formats.format_float, IMMUTABLE),
-):
-    _scalar(
-        "to_char",
-        (_type, TEXT),
-        TEXT,
-        _python,
-        duckdb_sql.written if _type in (TIMESTAMP, TIMESTAMPTZ) else None,
-        _volatility,
-        summary="the value written by a template",
-        operation=Operation.TO_CHAR,
-        is_stable_in_postgresql=True,
-        limits_itself=True,
-    )
-_scalar(
-    "to_date",
-    (TEXT, TEXT),
-    DATE,
-    parsing.parse_date,
-    operation=Operation.PARSE_DATE,
-    summary="the value read by a template",
-    is_stable_in_postgresql=True,
-    limits_itself=True,
-)
-_scalar(
-    "to_timestamp",
-    (TEXT, TEXT),
-    TIMESTAMPTZ,
-    parsing.parse_timestamp,
-    None,
-    STABLE,
-    summary="the value read by a template",
-    is_stable_in_postgresql=True,
-    limits_itself=True,
-)
-_scalar(
-    "to_number",
-    (TEXT, TEXT),
-    NUMERIC,
-    formats.parse_number,
-    summary="the value read by a template",
-    is_stable_in_postgresql=True,
-)
 
 # -------------------------------------------------------------------- for indexes
 

@@ -635,3 +635,4 @@ for _name in ("power", "pow", "^"):
         "power",
     )
     scalar(_name, (NUMERIC, NUMERIC), NUMERIC, _numeric_power, None, "power", digits=Digits.ROUNDED)
+scalar("next double", (DOUBLE, DOUBLE), DOUBLE, math.nextafter, None, "the neighbour of x towards y", is_internal=True)

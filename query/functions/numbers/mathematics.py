@@ -401,6 +401,5 @@ _ANGLES: list[tuple[str, Callable[..., float], DuckDBSql | None, str]] = [
 ]
 for _name, _python, _duckdb_sql, _summary in _ANGLES:
     scalar(_name, (DOUBLE,), DOUBLE, _python, _duckdb_sql, _summary)
-scalar("next double", (DOUBLE, DOUBLE), DOUBLE, math.nextafter, None, "the neighbour of x towards y", is_internal=True)
 scalar("atan2", (DOUBLE, DOUBLE), DOUBLE, math.atan2, "atan2({0}, {1})", "inverse tangent of y/x")
 scalar("atan2d", (DOUBLE, DOUBLE), DOUBLE, _atan2d, None, "inverse tangent of y/x in degrees")

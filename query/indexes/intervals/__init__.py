@@ -1,6 +1,6 @@
 """The index method for overlaps, behind USING gist and spgist and behind every exclusion constraint.
 
-classes.py        the operator classes: ranges and networks as intervals of integers
+classes.py        the base of the operator classes, which turn values into intervals of integers
 method.py         the method: entries, searches, and the keys that an exclusion constraint relies on
 declarations.py   which exclusion constraints may be declared
 

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple, cast
 from phantomdb.query._ext.rows.interval_grid import Grid
 from phantomdb.query.catalog.objects import Index, Table
 from phantomdb.query.indexes.intervals import classes
-from phantomdb.query.indexes.intervals.classes import NULL_EXTENT, STRUCTURE, Extent, IntervalClass, Line
+from phantomdb.query.indexes.intervals.classes import NULL_EXTENT, ONE_SIDED, STRUCTURE, Extent, IntervalClass, Line
 from phantomdb.query.indexes.keys import OrderedKeys, Row
 from phantomdb.query.indexes.method import SEARCH_COST, SEARCHED_SHARE, IndexMethod, Part, Search
 from phantomdb.query.indexes.operator_classes import register_operator_class
@@ -29,13 +29,11 @@ if TYPE_CHECKING:
     from phantomdb.query.indexes.conditions import Condition
 
 MAX_FRONT_BYTES = 64  # a longer value in front is replaced by its hash
-ONE_SIDED = frozenset({"&<", "&>", "<<", ">>"})  # for ranges
 ONE_SIDED_SHARE = 0.3
 SKIPPING_COST = 2000.0  # of a search that passes every value of a part in front
 
 _DECIDING_KEYS = ("kind", "is_padded", "collation")  # the attributes of a Type; sizes and lengths do not
 _UNKEYED, _EQUALITY, _INEQUALITY = IntervalClass(), classes.EqualityClass(), classes.InequalityClass()
-_RANGES = classes.RangeClass()
 
 
 class Probe(NamedTuple):
@@ -111,7 +109,7 @@ class Intervals(IndexMethod):
         operators = {condition.operator for condition in conditions if condition.part == roles.interval}
         if roles.interval is None or not operators:
             return (SEARCHED_SHARE ** min(front_count, 2), SEARCH_COST) if front_count else None
-        is_wide = parts[roles.interval].operator_class is _RANGES and operators <= ONE_SIDED
+        is_wide = operators <= parts[roles.interval].operator_class.wide_operators
         share = (ONE_SIDED_SHARE if is_wide else SEARCHED_SHARE) * (SEARCHED_SHARE if front_count else 1.0)
         return share, SEARCH_COST if front_count == len(roles.front) else SKIPPING_COST
 
@@ -132,5 +130,4 @@ class Intervals(IndexMethod):
 
 
 register_index_method(Intervals())
-for _class in (_EQUALITY, _RANGES, classes.NetworkClass()):  # a later class is preferred
-    register_operator_class(_class)
+register_operator_class(_EQUALITY)  # before those of ranges and networks: a later class is preferred

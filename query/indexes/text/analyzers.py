@@ -15,8 +15,9 @@ from collections.abc import Callable
 from functools import cache, lru_cache, partial
 from hashlib import blake2b
 
+from phantomdb.query.catalog.search_configurations import LANGUAGES, NAMES, SIMPLE
 from phantomdb.query.support.normal_forms import normalize
-from phantomdb.query.text_search.configurations import LANGUAGES, NAMES, SIMPLE, configuration
+from phantomdb.query.text_search.configurations import configuration
 
 Analyzer = Callable[[str], list[tuple[bytes, int]]]  # each lexeme of a text, with the number of its word
 

@@ -24,7 +24,8 @@ from phantomdb.query.indexes.keys import OrderedKeys
 from phantomdb.query.indexes.layout import IndexLayout, compiled
 from phantomdb.query.indexes.method import SEARCH_COST, Part, Ranking, Search
 from phantomdb.query.indexes.operator_classes import OperatorClass, register_operator_class
-from phantomdb.query.indexes.registry import method_of, register_index_method
+from phantomdb.query.indexes.registry import register_index_method
+from phantomdb.query.indexes.scoring import SCORE, STRUCTURE
 from phantomdb.query.indexes.terms import Sources, is_fixed, is_stored
 from phantomdb.query.indexes.text.method import VECTORS, LexemeMethod
 from phantomdb.query.indexes.text.search import K1, B, Field, ranked, union
@@ -38,13 +39,9 @@ from phantomdb.query.values import BIGINT, Type, Value
 
 if TYPE_CHECKING:
     from phantomdb.query._ext.rows.index_search import EntryReader
-    from phantomdb.query.indexes.implication import Premises
     from phantomdb.query.library._ext.search.bm25 import ScoredTerm
     from phantomdb.query.library._ext.search.row_sets import Rows
 
-STRUCTURE = "bm25"
-SCORE = "bm25 score"  # `<@>` once its index is known: (text, query, table, index, number of the column[, as of])
-ROW_SCORE = "bm25 row score"  # the same where rows are hidden: it uses no statistics, which would tell of them
 LISTED_SHARE = 0.03  # of the rows, assumed to be in the lists of a search
 POSTING_COST = 0.05  # of scoring one of them, in rows read in key order
 _LARGEST = {"k1": 1000.0, "b": 1.0}
@@ -150,6 +147,11 @@ class Bm25(LexemeMethod):
         own = cast("Parts", parts)
         own.terms(own.field(reader, keys, order.condition.part, order.condition.operator), order.values[0])
 
+    def scored_part(self, index: Index, table: Table, text: plan.Expression) -> int | None:
+        parts = self.parts(index, table)
+        vectors = enumerate(parts[parts.text_count :])
+        return next((at for at, vector in vectors if text in (_text_of(vector), parts[at].expression)), None)
+
     def ranked(
         self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], order: Search, searches: Sequence[Search]
     ) -> Ranking:
@@ -163,23 +165,6 @@ class Bm25(LexemeMethod):
             return Ranking(ranked(terms, among), None)
         # of the other rows that match, some have NULL as their text, and so as their score
         return Ranking(ranked(terms, among & union([term.rows for term in terms])), 0.0)
-
-
-def scoring_index(table: Table, text: plan.Expression, premises: Premises | None = None) -> tuple[Index, int] | None:
-    """The index that scores a text, and the number of its column there. Columns in `text` have the ids of stored ones.
-    Of several indexes the oldest counts, and a partial one only if there is no other: preferably one that has all
-    rows which meet the `premises`, as that of a partition does."""
-
-    def preference(index: Index) -> tuple[bool, bool, int]:
-        return index.predicate is not None, premises is not None and premises.covered(index) is None, index.id
-
-    for index in sorted(table.indexes, key=preference):
-        if index.structure == STRUCTURE and index.serves_reads and method_of(index, table) is METHOD:
-            parts = METHOD.parts(index, table)
-            for number, vector in enumerate(parts[parts.text_count :]):
-                if text in (_text_of(vector), parts[number].expression):
-                    return index, number
-    return None
 
 
 def configuration_of(index: Index) -> Configuration:

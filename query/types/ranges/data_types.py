@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from phantomdb.query.errors import NullValueNotAllowed
 from phantomdb.query.library._ext.values.usual_ranges import DATES, INTEGERS, MOMENTS, TIMESTAMPS, UsualRanges
-from phantomdb.query.types import Cast, DataType
+from phantomdb.query.types import Cast
 from phantomdb.query.types.ranges import algebra, syntax
 from phantomdb.query.types.ranges.algebra import AFTER, AT, BEFORE, HIGHEST, LOWEST, Span, Spans
+from phantomdb.query.types.ranges.interface import AbstractRange
 from phantomdb.query.types.ranges.subtypes import Subtype, bounds_of, subtype_of
-from phantomdb.query.types.ranges.syntax import Written
 from phantomdb.query.types.registry import register
 from phantomdb.query.values import BIGINT, DATE, INT, NUMERIC, TIMESTAMP, TIMESTAMPTZ, Kind, Type, record
 from phantomdb.query.values.coercion import Context
@@ -55,17 +55,13 @@ def _recent_of(type_: Type) -> _Recent:
     return _Recent()
 
 
-class SpanType(DataType):
+class SpanType(AbstractRange):
     """What a range type and its multirange type share."""
 
     category = "R"
     graphql_operators = (("contains", "@>"), ("containedIn", "<@"), ("overlaps", "&&"), ("adjacent", "-|-"))
-    range_type: Type
-    multirange_type: Type
-    element_type: Type
     is_discrete = False
     usual: UsualRanges | None = None  # reads most values of the commonest range types
-    read: ClassVar[Callable[[str], list[Written]]]
     write: ClassVar[Callable[[Iterable[str]], str]]
 
     def __init__(self, type_: Type) -> None:

@@ -3,16 +3,11 @@
 from __future__ import annotations
 
 from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query.types import Cast, Context, Kind, Type, UserRange
+from phantomdb.query.types import Cast, Context, Type
 from phantomdb.query.types.keys import key_format
 from phantomdb.query.types.ranges.data_types import MultirangeType, RangeType, SpanType
+from phantomdb.query.types.ranges.interface import types_of
 from phantomdb.query.types.user_oids import ARRAY, TYPE, oid
-
-
-def types_of(of_range: UserRange, of_multirange: UserRange) -> tuple[Type, Type]:
-    """Returns the range type and the multirange type."""
-    pair = of_range, of_multirange
-    return Type(Kind.TEXT, name="range", user_ranges=pair), Type(Kind.TEXT, name="multirange", user_ranges=pair)
 
 
 class _UserType(SpanType):

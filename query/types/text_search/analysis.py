@@ -12,13 +12,14 @@ from json import JSONDecoder
 from typing import Any
 
 from phantomdb.query import context
+from phantomdb.query.catalog.search_configurations import UNACCENT, bare_name
 from phantomdb.query.errors import InvalidParameterValue, UndefinedObject
 from phantomdb.query.functions.properties import Operation, Source
 from phantomdb.query.functions.registry import FunctionKind, Overload, Volatility, register, resolve, scalar
 from phantomdb.query.library._ext.text_search.analyzer import lower
 from phantomdb.query.library._ext.text_search.parser import tokens as split
 from phantomdb.query.text_search import query_syntax, tokens
-from phantomdb.query.text_search.configurations import UNACCENT, Configuration, bare_name, configuration, dictionary
+from phantomdb.query.text_search.configurations import Configuration, configuration, dictionary
 from phantomdb.query.text_search.oids import PARSER, PARSER_OID
 from phantomdb.query.text_search.ranks import matches
 from phantomdb.query.types.text_search.types import REGCONFIG, REGDICTIONARY, TSQUERY, TSVECTOR

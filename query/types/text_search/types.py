@@ -6,9 +6,9 @@ import struct
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from phantomdb.query import context
+from phantomdb.query.catalog.search_configurations import BEFORE_MAPPINGS, UNACCENT, bare_name
 from phantomdb.query.errors import UndefinedObject
 from phantomdb.query.text_search import configurations, queries, query_syntax, vectors
-from phantomdb.query.text_search.configurations import BEFORE_MAPPINGS, UNACCENT
 from phantomdb.query.text_search.oids import CONFIGURATION_OIDS, DICTIONARY_OIDS, UNACCENT_OID
 from phantomdb.query.types import Cast, Context, DataType, Kind, Type
 from phantomdb.query.types.registry import register
@@ -119,7 +119,7 @@ class Regconfig(_BuiltInName):
     def parse(self, text: str) -> str:
         if _is_oid(text):
             return self.name_of(int(text))
-        found = None if configurations.bare_name(text) in CONFIGURATION_OIDS else _own_named(text)
+        found = None if bare_name(text) in CONFIGURATION_OIDS else _own_named(text)
         return configurations.configuration(text).name if found is None else found[1]
 
     def format(self, value: str) -> str:
@@ -169,7 +169,7 @@ class Regdictionary(_BuiltInName):
     oid_by_name: ClassVar = {**DICTIONARY_OIDS, UNACCENT: UNACCENT_OID}
 
     def parse(self, text: str) -> str:
-        if configurations.bare_name(text).rpartition(".")[2] == UNACCENT:  # the extension may be in any schema
+        if bare_name(text).rpartition(".")[2] == UNACCENT:  # the extension may be in any schema
             return UNACCENT
         return self.name_of(int(text)) if _is_oid(text) else configurations.dictionary(text).name
 

@@ -8,7 +8,8 @@ from phantomdb.frontends.sql.system.built_ins import oid_of_name_alone
 from phantomdb.frontends.sql.system.ownership import owner_oid
 from phantomdb.frontends.sql.system.table import Row, VirtualContext, table
 from phantomdb.query.catalog.objects import SearchConfiguration
-from phantomdb.query.text_search.configurations import SIMPLE, UNACCENT, configuration, dictionary
+from phantomdb.query.catalog.search_configurations import SIMPLE, UNACCENT
+from phantomdb.query.text_search.configurations import configuration, dictionary
 from phantomdb.query.text_search.oids import (
     CONFIGURATION_OIDS,
     DICTIONARY_OIDS,
