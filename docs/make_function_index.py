@@ -18,9 +18,9 @@ if TYPE_CHECKING:
     from phantomdb.query.functions.registry import Overload
 
 QUERY = Path(__file__).resolve().parent.parent / "query"
-INDEX = QUERY / "functions" / "index.py"
+INDEX, LIBRARY_INDEX = QUERY / "functions" / "index.py", QUERY / "library" / "function_index.py"
 SQL, SQL_PACKAGE = QUERY.parent / "frontends" / "sql" / "functions", "phantomdb.frontends.sql.functions."
-FOLDERS = ("functions", "system_functions", "types", "indexes")
+FOLDERS = ("functions", "system_functions", "basic_types", "indexes", "library")
 HEAD = '''"""Which module defines which functions, so that a statement loads only the modules that it needs.
 
 Made by `python docs/make_function_index.py`. Modules are named from phantomdb.query. FOR_OWN_TYPES has the overloads
@@ -35,14 +35,22 @@ SQL_HEAD = '''"""Which module defines which functions. Made by `python docs/make
 
 from __future__ import annotations
 '''
+LIBRARY_HEAD = '''"""Which module of the library defines which functions. query/functions/index.py explains the tables.
+
+Made by `python docs/make_function_index.py`.
+"""
+
+from __future__ import annotations
+'''
 
 
 def definitions() -> dict[str, list[Overload]]:
     """The overloads by the module that registers them. The process must not have loaded any of these modules."""
-    # The present index may be out of date, or hold the marks of a merge.
+    # The present indexes may be out of date, or hold the marks of a merge.
     sys.modules["phantomdb.query.functions.index"] = sys.modules[f"{SQL_PACKAGE}index"] = SimpleNamespace(
         NAMES={}, FOR_OWN_TYPES={}, ONLY_IN_EXTENSIONS={}, EXTENDED=set()
     )
+    sys.modules["phantomdb.query.library.function_index"] = SimpleNamespace(NAMES={}, FOR_OWN_TYPES={})
     registry = import_module("phantomdb.query.functions.registry")
     found = defaultdict(list)
     register = registry.register
@@ -75,7 +83,11 @@ def table(title: str, names_by_module: dict[str, set[str]]) -> str:
 
 def indexes() -> dict[Path, str]:
     defined = definitions()
-    of_types = {module for module in defined if module.startswith(("types.", "indexes."))}
+    of_types = {
+        module
+        for module in defined
+        if module.startswith(("basic_types.", "indexes.", "library.types.", "library.indexes."))
+    }
     common = [one for module in defined.keys() - of_types for one in defined[module] if not one.extension]
     common_names = {overload.name for overload in common}
     common_patterns = {str(pattern) for overload in common for pattern in overload.arguments}
@@ -97,10 +109,14 @@ def indexes() -> dict[Path, str]:
     of_sql = {module: names.pop(module) for module in defined if module.startswith(SQL_PACKAGE)}
     assert not any(for_own_types[module] for module in of_sql)
     extended = set().union(*of_sql.values()) & set().union(*names.values(), *for_own_types.values())
+    in_library = [module for module in defined if module.startswith("library.")]
+    library_names = table("NAMES", {module: names.pop(module) for module in in_library})
+    library_overloads = table("FOR_OWN_TYPES", {module: for_own_types.pop(module) for module in in_library})
     tables = {"NAMES": names, "FOR_OWN_TYPES": for_own_types, "ONLY_IN_EXTENSIONS": only_in_extensions}
     last = f"\nEXTENDED = {{{', '.join(map(json.dumps, sorted(extended)))}}}\n"
     return {
         INDEX: HEAD + "".join(map(table, tables, tables.values())) + last,
+        LIBRARY_INDEX: LIBRARY_HEAD + library_names + library_overloads,
         SQL / "index.py": SQL_HEAD + table("NAMES", of_sql),
     }
 

@@ -33,7 +33,6 @@ from phantomdb.query.plans.builder import Builder
 from phantomdb.query.plugins.services import Inliner, Interpreter, Validator, service
 from phantomdb.query.sessions.session import Session, StalePlan
 from phantomdb.query.types import Cast, DataType
-from phantomdb.query.types.keys import part_key
 from phantomdb.query.types.registry import register as register_type
 from phantomdb.query.values import (
     BIGINT,
@@ -56,6 +55,7 @@ from phantomdb.query.values import (
     array,
 )
 from phantomdb.query.values.coercion import Context as CastContext
+from phantomdb.query.values.keys import part_key
 
 __all__ = [  # noqa: RUF022
     # Frontends, and what a server offers to those that have a protocol

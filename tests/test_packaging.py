@@ -157,7 +157,9 @@ def test_wheel_holds_each_module_once(wheel: Path) -> None:
     assert set(held.values()) == {1}
     pages = {path.relative_to(ROOT).as_posix() for path in (ROOT / STATIC).rglob("*") if path.is_file()}
     assert pages == {name for name in names if name.startswith(STATIC)} and f"{STATIC}/index.html" in pages
-    stop_words = {f"phantomdb/{path.relative_to(ROOT)}" for path in (ROOT / "query/text_search/stop_words").iterdir()}
+    stop_words = {
+        f"phantomdb/{path.relative_to(ROOT)}" for path in (ROOT / "query/library/text_search/stop_words").iterdir()
+    }
     assert stop_words <= set(names)
     suffixes = {Path(name).suffix for name in names if name not in pages | stop_words}
     assert suffixes == {".py", ".so", ".pyi", ".pxd", ".h", ".json", ".typed"}

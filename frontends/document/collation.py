@@ -62,7 +62,7 @@ def locale_of(argument: object) -> str | None:
     locale = options.pop("locale", None)
     if locale == SIMPLE and not options:
         return ""
-    from phantomdb.query.types.collators import is_known_locale  # ICU takes long to load
+    from phantomdb.query.values.collators import is_known_locale  # ICU takes long to load
 
     language, _, variant = str(locale).partition("@collation=")
     if not isinstance(locale, str) or not is_known_locale(language, variant):
@@ -100,7 +100,7 @@ def document_of(locale: str) -> dict[str, Any]:
 
 
 def _collator(locale: str) -> Collator:
-    from phantomdb.query.types.collators import collation_key, with_sort_keys
+    from phantomdb.query.values.collators import collation_key, with_sort_keys
 
     key = collation_key(locale)
     return Collator(locale, key, lambda value: with_sort_keys(value, key))

@@ -20,10 +20,10 @@ from phantomdb.frontends.sql.system.types import type_modifier
 from phantomdb.query._ext.values.dates import session_zone
 from phantomdb.query._ext.wire.field_reader import FieldReader, ValueReader
 from phantomdb.query._ext.wire.field_writer import WATCH_BYTE, WATCH_ESCAPES, FieldWriter, RowWriter
+from phantomdb.query.basic_types.containers import shown_oid, shown_type
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.plans.builder import type_of_value
 from phantomdb.query.support.encodings import encoded
-from phantomdb.query.types.containers import shown_oid, shown_type
 from phantomdb.query.values import Kind, Type
 from phantomdb.query.wire.fields import reader_of, type_for, writer_of
 from phantomdb.query.wire.nul_characters import may_hold_nul

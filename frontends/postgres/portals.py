@@ -36,9 +36,9 @@ from phantomdb.frontends.sql.statements import (
     Statements,
 )
 from phantomdb.frontends.sql.system.types import TYPES
+from phantomdb.query.basic_types.containers import shown_oid
 from phantomdb.query.errors import CursorNotScrollable, QueryError
 from phantomdb.query.result import Result
-from phantomdb.query.types.containers import shown_oid
 from phantomdb.query.values import TEXT, Kind, Type
 from phantomdb.query.wire.fields import type_for
 

@@ -58,8 +58,8 @@ from phantomdb.query.errors import (
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.conditions import conjuncts
-from phantomdb.query.types.keys import key_format
 from phantomdb.query.values import Kind, Type, Value
+from phantomdb.query.values.keys import key_format
 
 
 def add_column(

@@ -136,7 +136,7 @@ def instance_of(function: Function, types: Sequence[Type]) -> Function:
 
 @lru_cache(maxsize=1024)
 def _instance(function: Function, types: tuple[Type, ...], _names: tuple[str, ...]) -> Function:
-    from phantomdb.query.types.polymorphic import deduced, is_polymorphic
+    from phantomdb.query.basic_types.polymorphic import deduced, is_polymorphic
 
     called, *arguments = types
     found = deduced([parameter.type for parameter in function.parameters], arguments) or {}

@@ -10,7 +10,8 @@ Resolution follows PostgreSQL 15, chapter 10. It takes the overload that most ar
 the most preferred types. An untyped literal has the type of the other argument, else text, else a preferred type.
 
 A module of functions is loaded when a statement first calls one of them: index.py, which a script writes, says
-which module defines which names. For any other name, the service "functions" of a frontend may have such an index.
+which module defines which names. The library has such an index too, and for any other name the service "functions" of a
+frontend may have one.
 """
 
 from __future__ import annotations
@@ -26,10 +27,11 @@ from typing import Any, Protocol
 from msgspec.structs import replace
 
 from phantomdb.query.errors import DatatypeMismatch, UndefinedFunction
-from phantomdb.query.functions.index import EXTENDED, FOR_OWN_TYPES, NAMES
+from phantomdb.query.functions import index as own_index
 from phantomdb.query.functions.properties import Digits, Operation, Source
 from phantomdb.query.support import entry_points
 from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.support.library_contents import declared as in_library
 from phantomdb.query.support.structs import PublicStruct
 from phantomdb.query.values import BOOL, Kind, Type, coercion
 
@@ -179,6 +181,8 @@ class Resolved(PublicStruct, frozen=True):
     is_collated: bool = False  # an argument has a collation
 
 
+NAMES: dict[str, set[str]] = {**own_index.NAMES, **in_library("FUNCTIONS")}
+FOR_OWN_TYPES: dict[str, set[str]] = {**own_index.FOR_OWN_TYPES, **in_library("OVERLOADS_FOR_OWN_TYPES")}
 PYTHON_PREFIX = "python "  # of the names of a program's own functions: query/functions/python_declarations.py
 _OVERLOADS: dict[str, list[Overload]] = {}
 _REGISTERING = threading.Lock()
@@ -292,7 +296,7 @@ def _waiting() -> set[str]:
 @cache
 def _complete() -> set[str]:
     """Names for which no module of a frontend remains to be loaded."""
-    return set[str]().union(*NAMES.values(), *FOR_OWN_TYPES.values()) - EXTENDED
+    return set[str]().union(*NAMES.values(), *FOR_OWN_TYPES.values()) - own_index.EXTENDED
 
 
 @cache

@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from phantomdb.query.functions.registry import Like, scalar
-from phantomdb.query.types.keys import part_key
 from phantomdb.query.values import BOOL, BYTES, INET, TEXT, Type, array
 from phantomdb.query.values.casts import cast, to_text
+from phantomdb.query.values.keys import part_key
 
 _SIZE_BYTES = 4
 

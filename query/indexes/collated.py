@@ -21,8 +21,7 @@ from phantomdb.query.indexes.method import IndexMethod
 from phantomdb.query.indexes.ordered import OrderedLayout
 from phantomdb.query.indexes.registry import register_index_method
 from phantomdb.query.plans import plan
-from phantomdb.query.types import collators
-from phantomdb.query.values import Value
+from phantomdb.query.values import Value, collators
 
 
 class Collated(IndexMethod):

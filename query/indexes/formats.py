@@ -35,9 +35,10 @@ from phantomdb.query.indexes.keys import format_at
 from phantomdb.query.indexes.method import expression_of
 from phantomdb.query.indexes.registry import check_operator_class, is_built_in, method_named, method_of, structures_for
 from phantomdb.query.plans import plan
-from phantomdb.query.types.keys import key_format
+from phantomdb.query.support.library_contents import has_library
 from phantomdb.query.types.registry import is_registered
 from phantomdb.query.values import ANY, Kind, Type
+from phantomdb.query.values.keys import key_format
 
 _NO_ROWS = StoredExpression("false", plan.FALSE)
 _OF_EXCLUSIONS = "intervals"  # the method that keeps them, whichever they name
@@ -248,6 +249,8 @@ def _computed_again(catalog: Catalog, table: Table, stale: list[Index], generate
 
 def _renewed(index: Index, table: Table) -> Index:
     """A stored index in today's format; unchanged if this process lacks its method or one of its operator classes."""
+    if not has_library() and not (index.is_ordered and all(map(is_registered, _types(index, table)))):
+        return index  # another class or key would stand in for the one that has made its entries
     if not index.is_ordered:
         method = method_named(index.structure)
         formats = None if method is None else method.key_formats(index, table)

@@ -15,8 +15,8 @@ from phantomdb.query.indexes.keys import finds_equal, format_at
 from phantomdb.query.indexes.selectivity import FEW_ROWS, fraction_between, fraction_of, fraction_of_rest, is_guessed
 from phantomdb.query.indexes.terms import Choice, KeyTerm
 from phantomdb.query.plans import plan
-from phantomdb.query.types.keys import key_format
 from phantomdb.query.values import ANY, BIGINT, Kind, Type
+from phantomdb.query.values.keys import key_format
 
 
 def key_type(part: IndexColumn, table: Table, is_multi_key: bool) -> Type:

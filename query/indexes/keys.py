@@ -7,7 +7,7 @@
 A transaction's keyspace already adds the prefix `t`, so the keys here begin with the id.
 
 Most values stand in a key as they are stored. A type with an order or equality of its own stands there as its sort key
-(query/types/keys.py), from which the value cannot be read back. The catalog records the format of each such part; the
+(query/values/keys.py), from which the value cannot be read back. The catalog records the format of each such part; the
 empty format means the stored value, which is what releases before format 5 wrote for all types.
 """
 
@@ -23,8 +23,8 @@ from phantomdb.core._ext.codec.key_tuple import KeyCodec
 from phantomdb.query._ext.values.row_expressions import only_item
 from phantomdb.query.catalog.keys import id_prefix, id_range
 from phantomdb.query.errors import NotInThatState
-from phantomdb.query.types.keys import key_format, key_of
 from phantomdb.query.values import MAX_DECIMAL_PRECISION, Kind, Type, Value
+from phantomdb.query.values.keys import key_format, key_of
 
 ID_BYTES = 4
 

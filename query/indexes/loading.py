@@ -9,24 +9,19 @@ from __future__ import annotations
 from functools import cache
 from importlib import import_module
 
+from phantomdb.query.support.library_contents import declared
+
 GROUP = "phantomdb.indexes"
 
 # By the name of a built-in method, the modules under phantomdb.query that register it and its operator classes.
-BUILT_IN: dict[str, tuple[str, ...]] = {
-    "bm25": ("indexes.text.bm25",),
+_OWN = {
     "collated": ("indexes.collated",),
-    "document_texts": ("indexes.text.documents",),
-    "document_vectors": ("indexes.vectors.documents",),
-    "intervals": ("indexes.intervals.method", "indexes.interval_classes"),
-    "inverted": (
-        "indexes.inverted.values",
-        "indexes.inverted.json",
-        "indexes.inverted.trigrams",
-        "indexes.inverted.hstore",
-        "indexes.inverted.ltree",
-    ),
-    "text": ("indexes.text.method",),
-    "vectors": ("indexes.vectors.method",),
+    "intervals": ("indexes.intervals.method",),
+    "inverted": ("indexes.inverted.values", "indexes.inverted.json"),
+}
+_OF_LIBRARY = declared("INDEX_METHODS")
+BUILT_IN: dict[str, tuple[str, ...]] = {
+    name: (*_OWN.get(name, ()), *_OF_LIBRARY.get(name, ())) for name in sorted({*_OWN, *_OF_LIBRARY})
 }
 
 

@@ -35,8 +35,8 @@ from phantomdb.query.indexes.selectivity import fraction_of_rest
 from phantomdb.query.indexes.terms import Sources
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import columns_of
-from phantomdb.query.types.keys import key_format
 from phantomdb.query.values import ANY, Type, Value
+from phantomdb.query.values.keys import key_format
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace

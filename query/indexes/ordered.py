@@ -23,8 +23,8 @@ from phantomdb.query.indexes.method import IndexMethod
 from phantomdb.query.indexes.terms import is_for_patterns
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import columns_of
-from phantomdb.query.types.keys import key_format
 from phantomdb.query.values import JSON_NULL, JSON_TEXT, Kind, Value
+from phantomdb.query.values.keys import key_format
 
 if TYPE_CHECKING:
     from phantomdb.query._ext.rows.documents.index import DocumentIndex

@@ -1,14 +1,14 @@
 """Stems are a stored format: another version of the stemmer gives some words other lexemes, which searches then miss.
 
 A table that holds stems records the version. When that is not today's, its generated columns and indexes are computed
-again (formats.py), and other columns are aligned with the texts of their rows (query/tables/work/restemming.py). Where
-that fails they are marked, and not searched until the user has computed them again and confirmed it by REINDEX TABLE.
-An index for text search also records the version in its own `key_formats`.
+again (formats.py), and other columns are aligned with the texts of their rows (query/library/tables/restemming.py).
+Where that fails they are marked, and not searched until the user has computed them again and confirmed it by REINDEX
+TABLE. An index for text search also records the version in its own `key_formats`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from msgspec.structs import replace
 
@@ -19,6 +19,7 @@ from phantomdb.query.errors import NotInThatState
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import walk
+from phantomdb.query.support.library_contents import has_library, service
 from phantomdb.query.values import Type
 
 STEMS = 0  # stands for a table's stems among the ids of its keys
@@ -26,8 +27,7 @@ STEMS = 0  # stands for a table's stems among the ids of its keys
 
 def todays_stemmer() -> str:
     """The value of Table.stemmer for today's stems. It is empty for those of PyStemmer 3.1, up to 0.4.0."""
-    from phantomdb.query.text_search.configurations import version
-
+    version: Callable[[], str] = service("stemmer version")
     return version()
 
 
@@ -72,7 +72,8 @@ def holds_stems(table: Table) -> bool:
 
 
 def has_outdated_stems(table: Table) -> bool:
-    return holds_stems(table) and table.stemmer != todays_stemmer()
+    """Without the library nothing makes stems or searches them, so they stay as they are."""
+    return holds_stems(table) and has_library() and table.stemmer != todays_stemmer()
 
 
 def with_stemmer(table: Table, old: Table | None) -> Table:

@@ -14,11 +14,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core.errors import DatabaseClosed, PhantomError
-from phantomdb.query.catalog.objects import Table
+from phantomdb.query.catalog.objects import Column, Table
 from phantomdb.query.catalog.work import Change
 from phantomdb.query.indexes.formats import outdated, rebuilt
 from phantomdb.query.indexes.quoted_texts import QUOTED_TEXTS
 from phantomdb.query.indexes.stems import STEMS, stems_warning, with_marks
+from phantomdb.query.support.library_contents import service
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
@@ -69,8 +70,7 @@ def _rebuild(session: _Session, table: int, number: int, rows: RowTransaction) -
 
     session.define(rows, lambda catalog: put_off_builds(rows, rebuilt(catalog, table, number))[0])
     if number == STEMS:
-        from phantomdb.query.tables.work.restemming import restem
-
+        restem: Callable[[RowTransaction, Table, Column], bool] = service("restemming")
         marked = [column for column in rows.catalog.table(table).columns if column.has_other_stems]
         left = [column for column in marked if not restem(rows, rows.catalog.table(table), column)]
         if left != marked:

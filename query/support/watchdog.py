@@ -27,8 +27,10 @@ if TYPE_CHECKING:
 INTERVAL_S = 0.05  # between two looks at the threads
 OVERRUN_S = 0.02  # of the processor, in one call
 IDLE_LOOKS = 20
+_COMPUTING = """basic_types functions library.functions library.text_search library.types support.normal_forms
+    support.time_zones types values"""
 MODULES = (
-    *(f"phantomdb.query.{name}." for name in ("functions", "support.normal_forms", "text_search", "types", "values")),
+    *(f"phantomdb.query.{name}." for name in _COMPUTING.split()),
     # Libraries count only where one of our modules has called them.
     *(f"{name}." for name in ("base64", "enum", "fractions", "ipaddress", "json", "re", "regex")),
 )

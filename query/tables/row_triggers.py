@@ -18,6 +18,7 @@ from phantomdb.query._ext.values.row_expressions import Constant, EvaluationCont
 from phantomdb.query.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
 from phantomdb.query.plans.evaluate import Evaluator, compile_expression
 from phantomdb.query.plans.facts import CONTEXT, facts
+from phantomdb.query.support.library_contents import service
 from phantomdb.query.values.casts import output_text
 
 if TYPE_CHECKING:
@@ -178,9 +179,9 @@ class TsvectorTrigger(BlockTrigger):
 
     @cached_property
     def _updated(self) -> Callable[[Sequence[Value]], Sequence[Value]]:
-        from phantomdb.query.tables.tsvector_updates import TsvectorUpdate
-
-        return TsvectorUpdate(self.table, self.trigger)
+        update: Callable[[Sequence[Value]], Sequence[Value]]
+        update = service("tsvector_update_trigger")(self.table, self.trigger)
+        return update
 
     def is_for(self, event: Event, assigned: Collection[int]) -> bool:
         unassigned = {column.name for at, column in enumerate(self.table.columns) if at not in assigned}

@@ -1,4 +1,4 @@
-"""Data types. Each is one module of this package, with its identity, forms, order, casts, functions and operators.
+"""Data types: what a type is, and the registry that finds its behaviour. The room imports only errors and support.
 
     Type(Kind.TEXT, name="bit", length=4)      a value that plans and the catalog hold: a name and its parameters
         .data_type                             Bit(that Type), an instance of the class that the registry has for "bit"
@@ -6,7 +6,8 @@
 
 Storage, the executors and the Cython core know only the closed set of kinds. A data type stores its
 values as one of these kinds, most often as its canonical text, and "value" below always means that stored form. No
-method is called with NULL. docs/internals/adding-a-type.md shows how to add a type; registry.py finds them.
+method is called with NULL. Each data type is one module of query/basic_types/ or query/library/types/, and
+docs/internals/adding-a-type.md shows how to add one.
 """
 
 from __future__ import annotations
@@ -126,7 +127,7 @@ class Collation(IgnoresCommentAndOwner, PublicStruct, frozen=True):
     id: int
     schema: int
     name: str
-    locale: str  # of ICU (collators.py); "": by code point
+    locale: str  # of ICU (values/collators.py); "": by code point
     is_deterministic: bool = True
     comment: str = ""
     owned_by: str = ""
@@ -148,7 +149,7 @@ class Collation(IgnoresCommentAndOwner, PublicStruct, frozen=True):
 
 class UserRange(IgnoresCommentAndOwner, PublicStruct, frozen=True):
     """CREATE TYPE name AS RANGE makes two of these catalog objects, a range type and its multirange type. Both are
-    parameters of the types of their values (ranges/user_types.py)."""
+    parameters of the types of their values (query/library/types/ranges/user_types.py)."""
 
     id: int
     schema: int
@@ -572,7 +573,7 @@ class DataType:
 
     def key(self, value: Any) -> bytes:
         """Returns bytes that compare as the values do, byte by byte and the shorter first. A type whose stored values
-        compare rightly as they are does not define it. keys.py has the keys of other types to build on."""
+        compare rightly as they are does not define it. values/keys.py has those of other types."""
         raise UndefinedFunction(f"could not identify an equality or ordering operator for type {self}")
 
     @property

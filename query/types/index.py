@@ -1,35 +1,19 @@
-"""Which module of this package defines which data types. A new type adds its line here."""
+"""Which module defines which of the basic types. Modules are named from phantomdb.query."""
 
 MODULES = {
-    "basics": "bool bytea uuid unknown any void trigger aclitem",
-    "numbers": "int2 int4 int8 oid float4 float8 numeric",
-    "texts": "text varchar bpchar name char",
-    "datetimes": "date time timestamp timestamptz",
-    "intervals": "interval",
-    "json": "json jsonb",
-    "jsonpath": "jsonpath",
-    "money": "money",
-    "refcursor": "refcursor",
-    "transaction_ids": "xid xid8",
-    "log_positions": "pg_lsn",
-    "geometry.points": "point",
-    "geometry.cubes": "cube",
-    "cstring": "cstring",
-    "polymorphic": """anyelement anynonarray anyenum anyarray anyrange anymultirange anycompatible anycompatiblenonarray
-        anycompatiblearray anycompatiblerange anycompatiblemultirange""",
-    "containers": "record int2vector oidvector",
-    "object_names": "regproc regprocedure regclass regtype regnamespace regrole regoper regoperator regcollation",
-    "bits": "bit varbit",
-    "zoned_times": "timetz",
-    "citext": "citext",
-    "hstore": "hstore",
-    "ltree.paths": "ltree lquery ltxtquery",
-    "vectors.functions": "vector halfvec",
-    "text_search.functions": "tsvector tsquery regconfig regdictionary",
-    "network": "inet cidr",
-    "mac_addresses": "macaddr macaddr8",
-    "ranges.functions": """int4range int8range numrange daterange tsrange tstzrange int4multirange int8multirange
-        nummultirange datemultirange tsmultirange tstzmultirange""",
+    "basic_types.basics": "bool bytea uuid unknown any void trigger aclitem",
+    "basic_types.numbers": "int2 int4 int8 oid float4 float8 numeric",
+    "basic_types.texts": "text varchar bpchar name char",
+    "basic_types.datetimes": "date time timestamp timestamptz",
+    "basic_types.intervals": "interval",
+    "basic_types.json": "json jsonb",
+    "basic_types.refcursor": "refcursor",
+    "basic_types.cstring": "cstring",
+    "basic_types.polymorphic": """anyelement anynonarray anyenum anyarray anyrange anymultirange anycompatible
+        anycompatiblenonarray anycompatiblearray anycompatiblerange anycompatiblemultirange""",
+    "basic_types.containers": "record int2vector oidvector",
+    "basic_types.object_names": """regproc regprocedure regclass regtype regnamespace regrole regoper
+        regoperator regcollation""",
 }
 
 # PostgreSQL's own types that take modifiers, and how many at most.
@@ -37,21 +21,19 @@ WITH_MODIFIERS = dict.fromkeys("bpchar varchar time timetz timestamp timestamptz
 WITH_MODIFIERS |= {"interval": 2, "numeric": 2}
 
 # The types of columns that are declared as regclass and its like, and what they are declared as.
-STORED_NAMES = {f"stored {name}": name for name in MODULES["object_names"].split()}
+STORED_NAMES = {f"stored {name}": name for name in MODULES["basic_types.object_names"].split()}
 # The members of a family that take fewer values than the others: see DataType.narrow().
 NARROW = ("name", "char", "oid")
 
 # The data types that pg_type has no row of its own for, and that SQL cannot name: their modules and classes.
 UNLISTED = {
-    "array": ("containers", "Array"),
-    "from zero": ("containers", "ArrayFromZero"),
-    "row": ("containers", "Record"),
-    "enum": ("enumerations", "Enumerated"),
-    "range": ("ranges.user_types", "UserRangeType"),
-    "multirange": ("ranges.user_types", "UserMultirangeType"),
-    "json as jsonb": ("json", "JsonAsJsonb"),
-    "typeof": ("object_names", "TypeName"),
-    **dict.fromkeys(STORED_NAMES, ("object_names", "StoredName")),
+    "array": ("basic_types.containers", "Array"),
+    "from zero": ("basic_types.containers", "ArrayFromZero"),
+    "row": ("basic_types.containers", "Record"),
+    "enum": ("basic_types.enumerations", "Enumerated"),
+    "json as jsonb": ("basic_types.json", "JsonAsJsonb"),
+    "typeof": ("basic_types.object_names", "TypeName"),
+    **dict.fromkeys(STORED_NAMES, ("basic_types.object_names", "StoredName")),
 }
 
 # The data types that have the values and operations of a primitive one, and differ in what clients are told, in their

@@ -15,15 +15,16 @@ from typing import NoReturn, TypeVar
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.query.errors import UndefinedObject
-from phantomdb.query.types import DataType
-from phantomdb.query.types.index import MODULES, UNLISTED
-from phantomdb.query.values import Type
+from phantomdb.query.support.library_contents import declared
+from phantomdb.query.types import DataType, Type, index
 
 Definition = type[DataType]
 D = TypeVar("D", bound=Definition)
 
 GROUP = "phantomdb.types"
 
+MODULES: dict[str, str] = {**index.MODULES, **declared("TYPES")}
+UNLISTED: dict[str, tuple[str, str]] = {**index.UNLISTED, **declared("UNLISTED_TYPES")}
 _MODULE_OF = {name: module for module, names in MODULES.items() for name in names.split()}
 _BY_NAME: dict[str, Definition] = {}
 _BY_OID: dict[int, Definition] = {}  # also by the oid of the array
@@ -35,7 +36,7 @@ def register(definition: D) -> D:
     """Adds a data type; use it as a decorator of the class. Raises InvalidArgument if a name or an oid is taken."""
     names = (definition.name, *definition.other_names)
     oids = [oid for oid in (definition.oid, definition.array_oid) if oid]
-    is_built_in = definition.__module__.startswith(f"{__package__}.")
+    is_built_in = definition.__module__.startswith("phantomdb.query.")
     if not is_built_in:
         all_types()
     holders = {name: _BY_NAME.get(name) for name in names} | {f"oid {oid}": _BY_OID.get(oid) for oid in oids}
@@ -59,7 +60,7 @@ def _origin(definition: Definition) -> tuple[str, str, str]:
 
 @cache
 def _load(module: str) -> ModuleType:
-    return import_module(f"{__package__}.{module}")
+    return import_module(f"phantomdb.query.{module}")
 
 
 @cache
@@ -126,8 +127,6 @@ def data_type_of(type_: Type) -> DataType:
     """Returns the behaviour of a type. `Type.data_type` remembers the result."""
     if type_.name not in UNLISTED:
         return (named(type_.name) or _Unregistered)(type_)
-    if type_.user_ranges:
-        _load("ranges.functions")
     module, class_name = UNLISTED[type_.name]
     definition: Definition = getattr(_load(module), class_name)
     return definition(type_)

@@ -11,9 +11,9 @@ import struct
 from collections.abc import Callable
 from typing import Any
 
+from phantomdb.query.basic_types.containers import as_named, shown_oid
 from phantomdb.query.errors import InvalidBinaryRepresentation
 from phantomdb.query.types import DataType, Kind, Type
-from phantomdb.query.types.containers import as_named, shown_oid
 
 _WITH_SECONDS = (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL)
 

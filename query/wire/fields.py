@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 from phantomdb.query._ext.wire import field_reader, field_writer
 from phantomdb.query._ext.wire.field_reader import FieldReader
 from phantomdb.query._ext.wire.field_writer import FieldWriter
+from phantomdb.query.basic_types.containers import MOST_DIMENSIONS, Array, shown_oid
 from phantomdb.query.support.encodings import decoded, encoded
-from phantomdb.query.types.containers import MOST_DIMENSIONS, Array, shown_oid
 from phantomdb.query.values import JSON, TEXT, VOID, Kind, Type, array
 from phantomdb.query.values.casts import caster, writer
 from phantomdb.query.wire.binary_values import binary_reader, binary_writer

@@ -28,6 +28,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.document.expressions import base as operators
 from phantomdb.frontends.document.expressions.compiler import compile_expression
 from phantomdb.query import context
+from phantomdb.query.basic_types.containers import Array, Record
 from phantomdb.query.catalog.extensions import EXTENSIONS
 from phantomdb.query.errors import QueryError
 from phantomdb.query.functions import registry as functions
@@ -36,7 +37,6 @@ from phantomdb.query.support import watchdog
 from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.query.support.long_calls import enforcing
 from phantomdb.query.types import registry as types
-from phantomdb.query.types.containers import Array, Record
 from phantomdb.query.values import JSON, NUMERIC, TEXT, Kind, Type, array, casts, coercion
 from tests.support.sql.database import sql_database
 from tests.support.type_samples import SAMPLES, SETUP

@@ -11,9 +11,9 @@ import pytest
 
 import phantomdb
 from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query.basic_types.json import Json
 from phantomdb.query.plans import subquery_values
 from phantomdb.query.plans.hashed_rows import membership
-from phantomdb.query.types.json import Json
 from phantomdb.query.values import INT
 from tests.support.query.edges import DEFINITIONS, EDGES
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from phantomdb.frontends.sql.system import types as type_rows
 from phantomdb.query.functions import registry as functions
-from phantomdb.query.functions.index import FOR_OWN_TYPES, NAMES
+from phantomdb.query.functions.registry import FOR_OWN_TYPES, NAMES
 from phantomdb.query.types import registry as types
 
 

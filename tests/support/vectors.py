@@ -8,7 +8,7 @@ import numpy as np
 import pyarrow as pa
 
 from phantomdb.query.indexes.keys import after
-from phantomdb.query.indexes.vectors.centres import SETS, CentreSet
+from phantomdb.query.library.indexes.vectors.centres import SETS, CentreSet
 
 OPERATORS = {"l2": "<->", "cosine": "<=>", "ip": "<#>", "l1": "<+>"}
 

@@ -40,7 +40,7 @@ def text_query(argument: object) -> TextQuery:
         if type_name(value) != _OPTIONS[name]:
             raise TypeMismatch(f'"{name}" had the wrong type. Expected {_OPTIONS[name]}, found {type_name(value)}')
     language = argument.get("$language")
-    from phantomdb.query.indexes.text.analyzers import TEXT_LANGUAGES
+    from phantomdb.query.library.indexes.text.analyzers import TEXT_LANGUAGES
 
     if language is not None and language.lower() not in TEXT_LANGUAGES:
         raise BadValue(f'unsupported language: "{language}"; there are {", ".join(TEXT_LANGUAGES)}')

@@ -43,14 +43,14 @@ def listed(document: Mapping[str, Any]) -> Document:
     if not isinstance(given := document.get("weights") or {}, Mapping) or not (weights := {**weights, **given}):
         raise CannotCreateIndex("the weights of a text index are an object that names fields")
     for path, weight in weights.items():
-        from phantomdb.query.indexes.text.documents import OTHER_PATHS
+        from phantomdb.query.library.indexes.text.documents import OTHER_PATHS
 
         if path != OTHER_PATHS and any(step[:1] in ("", "$") for step in path.split(".")):
             raise CannotCreateIndex(f"Index key contains an illegal field name: {path!r}")
         if not (is_number(weight) and 1 <= float(number_of(weight)) <= WEIGHT_MAX):
             raise CannotCreateIndex(f"the weight of {path!r} must be a number from 1 to {WEIGHT_MAX}")
     language, override = document.get("default_language", "english"), document.get("language_override", "language")
-    from phantomdb.query.indexes.text.analyzers import TEXT_LANGUAGES
+    from phantomdb.query.library.indexes.text.analyzers import TEXT_LANGUAGES
 
     if not isinstance(language, str) or language.lower() not in TEXT_LANGUAGES:
         raise CannotCreateIndex(f"default_language is not valid; there are {', '.join(TEXT_LANGUAGES)}")
@@ -84,8 +84,8 @@ def definition(table: DocumentTable, document: Mapping[str, object]) -> IndexDef
     for path in keys:
         if shown["key"][path] not in (1, -1) or "$" in path or table.field_column(path) is None:
             raise CannotCreateIndex(f"beside texts, an index has only fields with 1 or -1, which {path!r} is not")
-    from phantomdb.query.indexes.text.analyzers import TEXT_LANGUAGES
-    from phantomdb.query.indexes.text.documents import TextField, TextMapping
+    from phantomdb.query.library.indexes.text.analyzers import TEXT_LANGUAGES
+    from phantomdb.query.library.indexes.text.documents import TextField, TextMapping
 
     name = f"mongodb.{TEXT_LANGUAGES[shown['default_language'].lower()]}"
     fields = {path: TextField(name, name, weight) for path, weight in shown["weights"].items()}

@@ -13,9 +13,9 @@ from phantomdb.frontends.document.search.indexes import DISTANCES
 from phantomdb.frontends.document.values import Document
 from phantomdb.query.catalog.constraints import IndexDefinition
 from phantomdb.query.catalog.objects import Table
-from phantomdb.query.indexes.text.analyzers import LUCENE_ANALYZERS
-from phantomdb.query.indexes.text.documents import TextField, TextMapping
 from phantomdb.query.library._ext.search.vector_values import MAX_DIMENSIONS
+from phantomdb.query.library.indexes.text.analyzers import LUCENE_ANALYZERS
+from phantomdb.query.library.indexes.text.documents import TextField, TextMapping
 
 _STANDARD = TextField("lucene.standard", "lucene.standard")
 _ANALYZERS = ("analyzer", "searchAnalyzer")

@@ -22,11 +22,11 @@ from phantomdb.frontends.document.indexes.labels import SEARCH
 from phantomdb.frontends.document.scores import SEARCH_SCORE, scored
 from phantomdb.frontends.document.search.arguments import factor, members, one_or_more, text_of
 from phantomdb.frontends.document.search.indexes import search_index
-from phantomdb.query.indexes.text.analyzers import analyzer
-from phantomdb.query.indexes.text.documents import TextMapping
-from phantomdb.query.indexes.text.paths import TextLists
-from phantomdb.query.indexes.text.selections import AllOf, AnyOf, Selection, Word
 from phantomdb.query.library._ext.search.bm25 import ScoredTerm
+from phantomdb.query.library.indexes.text.analyzers import analyzer
+from phantomdb.query.library.indexes.text.documents import TextMapping
+from phantomdb.query.library.indexes.text.paths import TextLists
+from phantomdb.query.library.indexes.text.selections import AllOf, AnyOf, Selection, Word
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.filters.compiler import Filter

@@ -15,11 +15,11 @@ from bson import Int64, ObjectId
 
 from phantomdb.frontends.document.errors import ExpressionError
 from phantomdb.frontends.document.indexes.partial import has_all
-from phantomdb.query.indexes.text import analyzers
-from phantomdb.query.indexes.text.analyzers import lower_case, text_analyzer, without_diacritics
-from phantomdb.query.indexes.text.documents import key_word
-from phantomdb.query.indexes.text.paths import TextLists
-from phantomdb.query.indexes.text.selections import AllOf, AnyOf, Word
+from phantomdb.query.library.indexes.text import analyzers
+from phantomdb.query.library.indexes.text.analyzers import lower_case, text_analyzer, without_diacritics
+from phantomdb.query.library.indexes.text.documents import key_word
+from phantomdb.query.library.indexes.text.paths import TextLists
+from phantomdb.query.library.indexes.text.selections import AllOf, AnyOf, Word
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.filters.compiler import Filter

@@ -25,9 +25,9 @@ from phantomdb.frontends.document.values import Document, stored
 from phantomdb.query.indexes.conditions import Condition
 from phantomdb.query.indexes.method import Search
 from phantomdb.query.indexes.registry import method_of
+from phantomdb.query.library.types.vectors.data_types import Halfvec, Vector
+from phantomdb.query.library.types.vectors.documents import vector_at, vector_of
 from phantomdb.query.plans import plan
-from phantomdb.query.types.vectors.data_types import Halfvec, Vector
-from phantomdb.query.types.vectors.documents import vector_at, vector_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.expressions.base import Variables

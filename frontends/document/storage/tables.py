@@ -565,8 +565,8 @@ def _assigned(name: str, value: object, target: Type) -> Any:
         element = target.element
         return [None if item is None else _assigned(name, item, element) for item in value]
     if target.list_type is not None:
-        from phantomdb.query.types.vectors.data_types import Vector
-        from phantomdb.query.types.vectors.documents import vector_of
+        from phantomdb.query.library.types.vectors.data_types import Vector
+        from phantomdb.query.library.types.vectors.documents import vector_of
 
         if (vector := vector_of(value)) is not None:
             return caster(target.list_type, target, False)(Vector.values.numbers(vector))

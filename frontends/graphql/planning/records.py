@@ -13,9 +13,9 @@ from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.frontends.graphql.schema.records import type_of_record
 from phantomdb.frontends.graphql.schema.scalars import input_type
+from phantomdb.query.library.types.ranges.data_types import SpanType
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
-from phantomdb.query.types.ranges.data_types import SpanType
 from phantomdb.query.values import BIGINT, BOOL, JSON_TEXT, TEXT, Type
 from phantomdb.query.values.casts import caster, record_of
 from phantomdb.query.values.json_text import store_in_order as json_of_document

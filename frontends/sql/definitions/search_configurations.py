@@ -28,10 +28,10 @@ from phantomdb.query.errors import (
     UniqueViolation,
 )
 from phantomdb.query.functions.text.quoting import quote_ident
+from phantomdb.query.library.text_search import tokens
+from phantomdb.query.library.text_search.configurations import configuration, dictionary
+from phantomdb.query.library.text_search.oids import PARSER
 from phantomdb.query.plans import plan
-from phantomdb.query.text_search import tokens
-from phantomdb.query.text_search.configurations import configuration, dictionary
-from phantomdb.query.text_search.oids import PARSER
 from phantomdb.query.values import Type
 
 if TYPE_CHECKING:

@@ -15,11 +15,11 @@ from phantomdb.query.catalog.objects import Function, FunctionParameter
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import FunctionKind, Overload, Volatility, register, scalar
+from phantomdb.query.library.text_search import vectors
+from phantomdb.query.library.text_search.rewriting import rewritten
+from phantomdb.query.library.text_search.vectors import WEIGHT_SHIFT, WEIGHTS
+from phantomdb.query.library.types.text_search.types import TSQUERY, TSVECTOR
 from phantomdb.query.state.routines import SessionRoutines
-from phantomdb.query.text_search import vectors
-from phantomdb.query.text_search.rewriting import rewritten
-from phantomdb.query.text_search.vectors import WEIGHT_SHIFT, WEIGHTS
-from phantomdb.query.types.text_search.types import TSQUERY, TSVECTOR
 from phantomdb.query.values import INT, TEXT, Type, record
 
 if TYPE_CHECKING:

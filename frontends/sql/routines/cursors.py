@@ -18,6 +18,7 @@ from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Var
 from phantomdb.frontends.sql.syntax.parse import Statement, change_in
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
+from phantomdb.query.basic_types.refcursor import REFCURSOR
 from phantomdb.query.errors import (
     ConstantAssigned,
     DuplicateCursor,
@@ -27,7 +28,6 @@ from phantomdb.query.errors import (
 )
 from phantomdb.query.executors.rows.paused import LazyRows
 from phantomdb.query.result import Result, Row
-from phantomdb.query.types.refcursor import REFCURSOR
 from phantomdb.query.values import BYTES, Type
 
 DIRECTIONS = ("FETCH_FORWARD", "FETCH_BACKWARD", "FETCH_ABSOLUTE", "FETCH_RELATIVE")  # as the parser numbers them

@@ -26,6 +26,8 @@ from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, names_of, split
+from phantomdb.query.basic_types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
+from phantomdb.query.basic_types.polymorphic import can_deduce, deduced, is_polymorphic, polymorphic, variadic_element
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.names import checked as checked_name
 from phantomdb.query.catalog.objects import Function, FunctionParameter, StoredExpression
@@ -51,8 +53,6 @@ from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
 from phantomdb.query.state.notices import warning
 from phantomdb.query.state.settings import checks_in
-from phantomdb.query.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
-from phantomdb.query.types.polymorphic import can_deduce, deduced, is_polymorphic, polymorphic, variadic_element
 from phantomdb.query.values import (
     ANY,
     BIGINT,

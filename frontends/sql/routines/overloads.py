@@ -13,6 +13,8 @@ from phantomdb.frontends.sql.binding.built_ins import is_reached
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.select_list import written_type
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
+from phantomdb.query.basic_types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
+from phantomdb.query.basic_types.polymorphic import converted_to, deduced, is_polymorphic, variadic_element
 from phantomdb.query.catalog.extensions import ALWAYS_THERE
 from phantomdb.query.catalog.newer import NEWER_FUNCTIONS
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Function
@@ -28,8 +30,6 @@ from phantomdb.query.errors import (
 from phantomdb.query.functions.registry import overloads, resolve
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import is_untyped
-from phantomdb.query.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
-from phantomdb.query.types.polymorphic import converted_to, deduced, is_polymorphic, variadic_element
 from phantomdb.query.values import RECORD, REGCLASS, Kind, Type, array
 from phantomdb.query.values.coercion import Context as CastContext
 from phantomdb.query.values.coercion import can_cast, category, is_preferred, same_shape, without_parameters

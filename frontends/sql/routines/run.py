@@ -42,6 +42,7 @@ from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.routines.statements import Compiler, Returns, Run
 from phantomdb.frontends.sql.settings import joined_value, overridden
 from phantomdb.frontends.sql.syntax.parse import Statement, split
+from phantomdb.query.basic_types.polymorphic import is_polymorphic
 from phantomdb.query.catalog.catalog import Catalog, Relation
 from phantomdb.query.catalog.objects import Function, Table, Trigger
 from phantomdb.query.catalog.signatures import Signature, signature_of
@@ -59,7 +60,6 @@ from phantomdb.query.result import PART_ROWS, Result
 from phantomdb.query.roles import Role
 from phantomdb.query.sessions.session import Session
 from phantomdb.query.support.bounded import Bounded
-from phantomdb.query.types.polymorphic import is_polymorphic
 from phantomdb.query.types.user_oids import oid
 from phantomdb.query.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array
 from phantomdb.query.values.coercion import FROM_ZERO

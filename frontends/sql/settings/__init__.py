@@ -115,7 +115,7 @@ def _interval_style(text: str) -> str:
 
 
 def _text_search_config(text: str) -> str:
-    from phantomdb.query.types.text_search.types import REGCONFIG
+    from phantomdb.query.library.types.text_search.types import REGCONFIG
 
     try:
         name = REGCONFIG.data_type.format(REGCONFIG.data_type.parse(text))

@@ -33,7 +33,7 @@ def locale_of_system(name: str) -> str | None:
 
 
 def _available_locale(locale: str) -> str | None:
-    from phantomdb.query.types.collators import is_known_locale  # ICU takes long to load
+    from phantomdb.query.values.collators import is_known_locale  # ICU takes long to load
 
     return locale if is_known_locale(locale) else None
 
@@ -56,7 +56,7 @@ def default_collation(written: str, *, is_of_libc: bool) -> Collation | None:
     locale = written.partition(".")[0]  # without the encoding
     if locale.upper() in ("", "C", "POSIX"):
         return None
-    from phantomdb.query.types.collators import collation_key
+    from phantomdb.query.values.collators import collation_key
 
     locale = locale.removesuffix("@euro").replace("-", "_") if is_of_libc else locale.replace("_", "-")
     if is_of_libc and not _available_locale(locale):
@@ -68,7 +68,7 @@ def default_collation(written: str, *, is_of_libc: bool) -> Collation | None:
 def create_collation(catalog: Catalog, collation: Collation) -> Change:
     """Gives the collation an id. Raises DuplicateObject if its name is taken, InvalidParameterValue for its locale."""
     if collation.locale:
-        from phantomdb.query.types.collators import collation_key
+        from phantomdb.query.values.collators import collation_key
 
         collation_key(collation.locale)
     created = replace(collation, id=catalog.new_id(), name=names.checked(collation.name))

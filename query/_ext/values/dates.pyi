@@ -72,7 +72,7 @@ def truncate(field: str, value: datetime, zone: tzinfo | None = None) -> datetim
     """date_trunc() of a timestamp with or without time zone."""
 
 def compile_template(parts: Iterable[object]) -> tuple[object, ...]:
-    """`parts`: of query/functions/format_patterns.py."""
+    """`parts`: of query/library/functions/templates/format_patterns.py."""
 
 def to_char(
     compiled: Callable[[str], tuple[object, ...]], value: datetime | time | Interval, template: str

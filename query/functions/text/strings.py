@@ -121,7 +121,7 @@ def _define_case(name: str, case: str, plain: Callable[[str], str], template: st
             return plain
         if collation.is_of_libc and not _has_dotless_i(types[0]):
             return plain
-        from phantomdb.query.types.collators import in_case  # ICU takes long to load
+        from phantomdb.query.values.collators import in_case  # ICU takes long to load
 
         return in_case(case, collation.locale)
 

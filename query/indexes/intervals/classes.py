@@ -6,8 +6,8 @@ from hashlib import blake2b
 from typing import Any
 
 from phantomdb.query.indexes.operator_classes import OperatorClass
-from phantomdb.query.types.keys import part_key
 from phantomdb.query.values import Kind, Type
+from phantomdb.query.values.keys import part_key
 
 Extent = tuple[int, int]  # the first and the last point of an interval
 

@@ -21,8 +21,8 @@ from phantomdb.query.indexes.keys import OrderedKeys, Row
 from phantomdb.query.indexes.method import SEARCH_COST, SEARCHED_SHARE, IndexMethod, Part, Search
 from phantomdb.query.indexes.operator_classes import register_operator_class
 from phantomdb.query.indexes.registry import register_index_method
-from phantomdb.query.types.keys import part_key
 from phantomdb.query.values import BYTES, INT, Type
+from phantomdb.query.values.keys import part_key
 
 if TYPE_CHECKING:
     from phantomdb.query._ext.rows.index_search import EntryReader

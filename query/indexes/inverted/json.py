@@ -12,10 +12,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import reduce
 
-from phantomdb.query.functions.json.path_parser import parse
 from phantomdb.query.indexes.inverted import Query, TermClass, all_of, any_of, shortened
-from phantomdb.query.indexes.inverted.json_paths import NeededLeaves
 from phantomdb.query.indexes.operator_classes import register_operator_class
+from phantomdb.query.support.library_contents import service
 from phantomdb.query.values import Kind, Type
 from phantomdb.query.values.order_bytes import json_bytes
 
@@ -38,8 +37,8 @@ class JsonPaths(TermClass):
 
     def query(self, operator: str, values: Sequence[object], type_: Type) -> Query | None:
         if operator in ("@?", "@@"):
-            path, needed = parse(str(values[0])).node, NeededLeaves(_leaf)
-            return needed.to_find(path) if operator == "@?" else needed.to_hold(path)
+            needed: Query | None = service("indexing of jsonpath")(operator, str(values[0]), _leaf)
+            return needed
         leaves = _leaves(values[0])
         if operator == "<@":
             return any_of([*leaves, _NO_LEAVES])

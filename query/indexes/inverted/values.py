@@ -8,8 +8,8 @@ from typing import Any
 from phantomdb.query.indexes.inverted import Query, TermClass, all_of, any_of
 from phantomdb.query.indexes.operator_classes import register_operator_class
 from phantomdb.query.indexes.terms import have_same_keys
-from phantomdb.query.types.keys import part_key
 from phantomdb.query.values import Kind, Type
+from phantomdb.query.values.keys import part_key
 
 _NO_ELEMENTS = b""  # the term of an array that has no elements but NULL; the key of a value is never empty
 

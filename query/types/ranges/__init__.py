@@ -1,10 +1,6 @@
-"""Ranges and multiranges.
+"""Ranges as programs and frontends see them. query/library/types/ranges/ has the data types.
 
-algebra.py      sets of values as lists of spans: what the operators compute
-syntax.py       the text of a range
-subtypes.py     the values at the bounds: how they are read, written and compared
-data_types.py   the types, which store a value as its canonical text
-functions.py    constructors, operators, functions and aggregates. The registry loads this module, which loads the rest.
-user_types.py   the types of CREATE TYPE ... AS RANGE
-values.py       the Python classes Range and Multirange
+interface.py   what a range type tells of itself
+syntax.py      the text of a range
+values.py      the classes Range and Multirange
 """

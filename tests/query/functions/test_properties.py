@@ -19,7 +19,15 @@ from phantomdb.query.values import INT, INTERVAL, TEXT, Type
 from tests.support.paths import ROOT
 
 CONNECTIVES = {"and", "or", "not"}
-DEFINING = ("query/functions/", "query/types/", "query/system_functions/", "frontends/sql/functions/")
+DEFINING = (
+    "query/functions/",
+    "query/basic_types/",
+    "query/library/functions/",
+    "query/library/types/",
+    "query/types/",
+    "query/system_functions/",
+    "frontends/sql/functions/",
+)
 # They write a call as SQL, which spells some functions in ways of their own.
 PRINTERS = ("frontends/sql/system/expressions.py", "query/explain/expressions.py")
 

@@ -10,8 +10,9 @@ import pytest
 import phantomdb
 from phantomdb.errors import UniqueViolation
 from phantomdb.frontends.document.errors import DuplicateKey
+from phantomdb.query.library.types import network
 from phantomdb.query.tables import work
-from phantomdb.query.types import collators, network
+from phantomdb.query.values import collators
 from tests.support.indexes import by_index, column, plan_of
 from tests.support.paths import TESTS
 from tests.support.waiting import until

@@ -9,8 +9,8 @@ import pytest
 
 import phantomdb
 from phantomdb.query.errors import NotInThatState
-from phantomdb.query.text_search import configurations, stemmers, vectors
-from phantomdb.query.text_search.restemming import restemmed
+from phantomdb.query.library.text_search import configurations, stemmers, vectors
+from phantomdb.query.library.text_search.restemming import restemmed
 from tests.support.paths import TESTS
 
 pytestmark = pytest.mark.slow

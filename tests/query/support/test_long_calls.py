@@ -14,7 +14,7 @@ import pytest
 import phantomdb
 from phantomdb.errors import StatementCancelled, StatementTimeout
 from phantomdb.frontends.document.errors import MaxTimeMSExpired
-from phantomdb.query.functions.text.trigrams import word_similarity
+from phantomdb.query.library.functions.trigrams import word_similarity
 from phantomdb.query.support import long_calls
 from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.query.support.watchdog import INTERVAL_S, threads

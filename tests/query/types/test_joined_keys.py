@@ -8,7 +8,7 @@ import icu
 import pyarrow as pa
 import pytest
 
-from phantomdb.query.types.collators import TextKey, collation_key, joined_keys, tailored
+from phantomdb.query.values.collators import TextKey, collation_key, joined_keys, tailored
 
 KEYWORDS = "ks-level1 ks-level2 ks-level4 ks-identic kn kb kc kk ka-shifted kf-upper kf-lower kr-grek-digit".split()
 LOCALES = [

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from phantomdb.query.types import registry
-from phantomdb.query.types.index import MODULES
+from phantomdb.query.types.registry import MODULES
 
 pytestmark = pytest.mark.slow
 
@@ -27,10 +27,12 @@ def test_the_index_names_exactly_the_built_in_types() -> None:
 def test_a_statement_loads_only_the_types_that_it_names() -> None:
     program = "import phantomdb, sys; phantomdb.open(':memory:').sql(\"SELECT '1'::money\"); print(*sys.modules)"
     loaded = run(program).split()
-    assert "phantomdb.query.types.money" in loaded
-    assert not {"phantomdb.query.types.ranges", "phantomdb.query.types.hstore", "phantomdb.query.types.bits"} & set(
-        loaded
-    )
+    assert "phantomdb.query.library.types.money" in loaded
+    assert not {
+        "phantomdb.query.types.ranges",
+        "phantomdb.query.library.types.hstore",
+        "phantomdb.query.library.types.bits",
+    } & set(loaded)
 
 
 def test_the_overloads_of_a_function_may_name_a_type_that_is_not_loaded() -> None:

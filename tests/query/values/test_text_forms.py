@@ -16,7 +16,7 @@ from phantomdb.query._ext.text.containers import write_record
 from phantomdb.query.catalog.codec import decode, encode
 from phantomdb.query.catalog.objects import Column
 from phantomdb.query.errors import InvalidTextRepresentation, UndefinedFunction
-from phantomdb.query.types.zoned_times import clock_key, clock_of_key
+from phantomdb.query.library.types.zoned_times import clock_key, clock_of_key
 from phantomdb.query.values import BIT, INET, TIMETZ, Kind, Type
 from tests.support.sql.database import sql_database
 

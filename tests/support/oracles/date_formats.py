@@ -19,8 +19,8 @@ from phantomdb.query.functions.datetimes.arithmetic import (
     MICROSECONDS_PER_SECOND,
 )
 from phantomdb.query.functions.datetimes.fields import JULIAN_DAY_OF_ORDINAL_0
-from phantomdb.query.functions.datetimes.formatting import parts_of
-from phantomdb.query.functions.format_patterns import Part, ordinal_suffix
+from phantomdb.query.library.functions.templates.format_patterns import Part, ordinal_suffix
+from phantomdb.query.library.functions.templates.formatting import parts_of
 from phantomdb.query.values import Interval
 from tests.support.oracles.dates import to_local, years_of
 

@@ -23,6 +23,8 @@ from phantomdb.frontends.sql.routines.definitions import (
     with_parameters,
 )
 from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.query.basic_types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
+from phantomdb.query.basic_types.polymorphic import can_deduce, is_polymorphic, polymorphic
 from phantomdb.query.catalog.names import checked as checked_name
 from phantomdb.query.catalog.objects import Aggregate, Function, Transition
 from phantomdb.query.errors import (
@@ -32,8 +34,6 @@ from phantomdb.query.errors import (
     SyntaxFailure,
 )
 from phantomdb.query.types import UserRange
-from phantomdb.query.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
-from phantomdb.query.types.polymorphic import can_deduce, is_polymorphic, polymorphic
 from phantomdb.query.values import RECORD, TEXT, VOID, Enumeration, Kind, Type, array, enumerated
 from phantomdb.query.values.casts import caster
 from phantomdb.query.values.coercion import same_shape, without_parameters

@@ -20,11 +20,11 @@ from phantomdb.frontends.sql.routines.calls import arguments_of
 from phantomdb.frontends.sql.routines.inlining import inside
 from phantomdb.frontends.sql.routines.overloads import functions_named, invocation_among
 from phantomdb.frontends.sql.syntax.parse import Statement
+from phantomdb.query.basic_types.polymorphic import polymorphic
 from phantomdb.query.catalog.objects import Function, FunctionParameter, Support
 from phantomdb.query.errors import DatatypeMismatch, UndefinedFunction
 from phantomdb.query.functions.registry import FunctionKind
 from phantomdb.query.plans import plan
-from phantomdb.query.types.polymorphic import polymorphic
 from phantomdb.query.values import (
     ANY,
     BIGINT,

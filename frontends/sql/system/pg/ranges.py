@@ -30,7 +30,7 @@ def _user_types(context: VirtualContext) -> list[Type]:
     rngsubdiff regproc=0""",
 )
 def _ranges(context: VirtualContext) -> Iterator[Row]:
-    from phantomdb.query.types.ranges.data_types import BUILT_IN, span_type
+    from phantomdb.query.library.types.ranges.data_types import BUILT_IN, span_type
 
     for type_ in (*BUILT_IN, *_user_types(context)):
         data_type = span_type(type_)

@@ -13,10 +13,10 @@ from phantomdb.frontends.sql.system.ownership import owned
 from phantomdb.frontends.sql.system.pg.database import Homes, in_homes, per_extensions
 from phantomdb.frontends.sql.system.table import CommonRows, Row, VirtualContext, own, table
 from phantomdb.frontends.sql.system.types import type_oid
+from phantomdb.query.basic_types.polymorphic import variadic_element
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Function, Support, Transition
 from phantomdb.query.functions.registry import FunctionKind
-from phantomdb.query.types.polymorphic import variadic_element
 from phantomdb.query.types.user_oids import oid
 
 _OF_AN_ORDER = ("mode", "percentile_cont", "percentile_disc")  # their last argument is that of WITHIN GROUP

@@ -9,8 +9,8 @@ from phantomdb.frontends.sql.system.ownership import owner_oid
 from phantomdb.frontends.sql.system.table import Row, VirtualContext, table
 from phantomdb.query.catalog.objects import SearchConfiguration
 from phantomdb.query.catalog.search_configurations import SIMPLE, UNACCENT
-from phantomdb.query.text_search.configurations import configuration, dictionary
-from phantomdb.query.text_search.oids import (
+from phantomdb.query.library.text_search.configurations import configuration, dictionary
+from phantomdb.query.library.text_search.oids import (
     CONFIGURATION_OIDS,
     DICTIONARY_OIDS,
     PARSER,

@@ -1,4 +1,4 @@
-"""Reads and writes the text in which an hstore is stored (query/types/hstore.py): "a"=>"1", "bc"=>NULL."""
+"""Reads and writes the text in which an hstore is stored (query/library/types/hstore.py): "a"=>"1", "bc"=>NULL."""
 from cpython.unicode cimport PyUnicode_AsUTF8AndSize
 
 

@@ -1,4 +1,4 @@
-"""Matches the labels of an ltree against the steps of an lquery (query/types/ltree/patterns.py).
+"""Matches the labels of an ltree against the steps of an lquery (query/library/types/ltree/patterns.py).
 
 Nothing is tried twice, so the time is steps times labels.
 """

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import final
 
-from phantomdb.query.types.ranges.algebra import Bound, Spans
+from phantomdb.query.library.types.ranges.algebra import Bound, Spans
 
 INTEGERS: int
 DATES: int

@@ -12,7 +12,7 @@ from phantomdb.query._ext.values import dates
 from phantomdb.query._ext.values.numerics import KERNELS, NumericSource
 from phantomdb.query._ext.values.row_expressions import interval_key
 from phantomdb.query._ext.values.timestamps import write_time
-from phantomdb.query.functions.datetimes.formatting import PATTERNS, formatted
+from phantomdb.query.library.functions.templates.formatting import PATTERNS, formatted
 from phantomdb.query.values import Interval
 from phantomdb.query.values.infinite import infinite
 from tests.support.oracles import date_formats

@@ -20,8 +20,8 @@ from phantomdb.query.errors import (
 )
 from phantomdb.query.executors.vector import functions
 from phantomdb.query.executors.vector.kernels import quotient_kernel
-from phantomdb.query.functions.numbers import formats
 from phantomdb.query.functions.text.duckdb_patterns import match_sql, replace_sql, similar_sql
+from phantomdb.query.library.functions.templates import formats
 from phantomdb.query.values.json import read_json
 from tests.support.oracles import numerics
 
@@ -409,7 +409,7 @@ def test_python_does_not_get_a_whole_table_for_each_row(db, value, executor):
 
 def test_a_running_statistic_takes_each_row_once(db, monkeypatch):
     added = []
-    monkeypatch.setattr("phantomdb.query.functions.statistics.Moments.add", lambda _, *pair: added.append(pair))
+    monkeypatch.setattr("phantomdb.query.library.functions.statistics.Moments.add", lambda _, *pair: added.append(pair))
     db.sql("SELECT corr(n, n) OVER (ORDER BY n) FROM generate_series(1, 50) n").fetchall()
     assert len(added) == 50
 

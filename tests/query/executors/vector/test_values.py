@@ -11,7 +11,8 @@ import pytest
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.arrow.columns import arrow_type, to_python
 from phantomdb.query.errors import DatetimeOutOfRange, DivisionByZero
-from phantomdb.query.functions.numbers import arithmetic, mathematics
+from phantomdb.query.functions.numbers import arithmetic
+from phantomdb.query.library.functions import mathematics
 from phantomdb.query.values import DATE, TIMESTAMP, TIMESTAMPTZ, Type
 from tests.support.sql.database import sql_database
 

@@ -1,0 +1,1 @@
+"""The operator classes that the library adds to the inverted method."""

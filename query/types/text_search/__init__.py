@@ -1,4 +1,0 @@
-"""Text search in SQL: the types tsvector, tsquery, regconfig and regdictionary, their functions and their operators.
-
-query/text_search/ does the work.
-"""
