@@ -7,8 +7,8 @@ from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from phantomdb.query._ext.rows.spilling.holding import SpillFile
-from phantomdb.query.memory.account import FREE_BYTES, Claim
 from phantomdb.query.memory.workspace import Workspace
+from phantomdb.query.memory_account import FREE_BYTES, Claim
 
 if TYPE_CHECKING:
     import pyarrow as pa

@@ -19,11 +19,11 @@ from weakref import WeakMethod
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.storage.file_names import COLUMN_COPIES
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_TYPES
+from phantomdb.query import memory_account as account
 from phantomdb.query.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table, View
 from phantomdb.query.catalog.upkeep import needs_upkeep
 from phantomdb.query.context import StatementContext
 from phantomdb.query.errors import UndefinedTable, WrongObjectType
-from phantomdb.query.memory import account
 from phantomdb.query.support.budgets import current_budget
 from phantomdb.query.tables.rows import TableStore
 

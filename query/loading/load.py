@@ -47,7 +47,7 @@ from phantomdb.query.loading.replay import CannotRepeat, Rereading, repeatable
 from phantomdb.query.loading.runs import Pair, SortedRuns
 from phantomdb.query.loading.values import Batch, RowInErrors, column_type, values_or_errors
 from phantomdb.query.loading.whole_rows import WholeRows, defaults_of, has_volatile_checks, suits, whole_rows
-from phantomdb.query.memory.account import Claim
+from phantomdb.query.memory_account import Claim
 from phantomdb.query.sessions.implicit import run_implicit
 from phantomdb.query.state.earlier_view import as_statement
 from phantomdb.query.tables import violations

@@ -8,7 +8,7 @@ from itertools import chain
 
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.query.loading.values import Batch
-from phantomdb.query.memory.account import claim_for
+from phantomdb.query.memory_account import claim_for
 
 KEPT_BYTES = 64 << 20  # of a stream
 

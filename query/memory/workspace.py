@@ -1,6 +1,6 @@
 """The limits within which a frontend holds rows, in the collections of query/_ext/rows/spilling/.
 
-They are narrower than those of the account (query/memory/account.py), so that the rows spill before they use up the
+They are narrower than those of the account (query/memory_account.py), so that the rows spill before they use up the
 budget of a request. They also hold for rows that are read after their statement has returned.
 """
 
@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 from msgspec import Struct
 
 from phantomdb.query._ext.rows.spilling.sorter import Sorter
-from phantomdb.query.memory.account import Claim, claim_for
+from phantomdb.query.memory_account import Claim, claim_for
 
 T = TypeVar("T")
 FEW_ROWS = 10_000  # up to this limit, a sort keeps only the first rows in a heap

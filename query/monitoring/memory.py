@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.support import machine
 from phantomdb.core.support.system import resident_bytes
-from phantomdb.query.memory import account
+from phantomdb.query import memory_account as account
 
 if TYPE_CHECKING:
     from phantomdb.query.engine import QueryEngine

@@ -13,7 +13,7 @@ from bson import Int64
 from phantomdb.frontends.document.tailing import AWAIT_S, Tail
 from phantomdb.frontends.document.wire.failures import CursorNotFound
 from phantomdb.frontends.document.wire.messages import sendable, with_array
-from phantomdb.query.memory.account import Room
+from phantomdb.query.memory_account import Room
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term

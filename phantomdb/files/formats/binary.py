@@ -14,7 +14,7 @@ from phantomdb.files.files import BATCH_ROWS, BLOCK_BYTES, location_of, opened
 from phantomdb.query._ext.wire.field_reader import FieldReader, binary_rows
 from phantomdb.query.errors import BadFileFormat, DatatypeMismatch
 from phantomdb.query.loading.values import Batch
-from phantomdb.query.memory.account import Room
+from phantomdb.query.memory_account import Room
 from phantomdb.query.values import Type
 from phantomdb.query.wire.fields import column_of, reader_of, type_for
 

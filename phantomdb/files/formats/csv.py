@@ -20,7 +20,7 @@ from phantomdb.files.files import BLOCK_BYTES, Report, count_lines, match_header
 from phantomdb.query.errors import BadFileFormat, CharacterNotInRepertoire
 from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.loading.values import Batch
-from phantomdb.query.memory.account import Room
+from phantomdb.query.memory_account import Room
 
 if TYPE_CHECKING:
     import pyarrow as pa

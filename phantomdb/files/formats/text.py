@@ -10,7 +10,7 @@ from phantomdb.files.files import BLOCK_BYTES, Report, location_of, match_header
 from phantomdb.query._ext.wire.field_reader import text_rows
 from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.loading.values import Batch
-from phantomdb.query.memory.account import Room
+from phantomdb.query.memory_account import Room
 from phantomdb.query.wire.fields import column_of
 
 

@@ -23,7 +23,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from phantomdb.core.errors import LimitExceeded
-from phantomdb.query.memory.account import Room
+from phantomdb.query.memory_account import Room
 from phantomdb.server.admission.quotas import readers_part
 from phantomdb.server.failures import NotFound
 from phantomdb.server.requests.flows import left

@@ -15,12 +15,12 @@ import pytest
 import phantomdb
 from phantomdb.core.storage.options import Options
 from phantomdb.core.support import machine, stopping
+from phantomdb.query import memory_account as account
 from phantomdb.query.arrow.results import ArrowRows
 from phantomdb.query.errors import OutOfQueryMemory
 from phantomdb.query.loading import load
 from phantomdb.query.loading.values import Batch
-from phantomdb.query.memory import account
-from phantomdb.query.memory.account import Claim, Limits, Room
+from phantomdb.query.memory_account import Claim, Limits, Room
 from phantomdb.query.planning.sampling import SAMPLED_BYTES
 from phantomdb.query.planning.statistics import sample_of
 from phantomdb.query.tables import layout_cache

@@ -2,7 +2,7 @@
 
 from typing import TypeVar, final
 
-from phantomdb.query.memory.account import Claim
+from phantomdb.query.memory_account import Claim
 
 def size_of(value: object) -> int:
     """About how much memory a value takes, with all that it contains."""

@@ -1,4 +1,4 @@
-"""Counts the bytes of a collection of rows against the budget (query/memory/account.py), and gives it files.
+"""Counts the bytes of a collection of rows against the budget (query/memory_account.py), and gives it files.
 
 The first megabyte of each collection is free, so a small statement only adds up sizes and never meets the account.
 """
@@ -121,7 +121,7 @@ cdef class Holding:
 
     cdef object claimed(self):
         if self.claim is None:
-            self.claim = import_module("phantomdb.query.memory.account").claim_for(self.purpose)
+            self.claim = import_module("phantomdb.query.memory_account").claim_for(self.purpose)
         return self.claim
 
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Generic, TypeVar, final
 
 from phantomdb.query._ext.rows.spilling.holding import Holding
-from phantomdb.query.memory.account import Claim
+from phantomdb.query.memory_account import Claim
 
 _T = TypeVar("_T")
 
