@@ -22,18 +22,20 @@ from phantomdb.frontends.graphql.python.types import require_distinct_names
 from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
-from phantomdb.query.catalog.objects import Table
-from phantomdb.query.catalog.rights import Rights, rights_of
-from phantomdb.query.engine import Inherited, QueryEngine
-from phantomdb.query.errors import InvalidParameterValue
-from phantomdb.query.planning.field_types import FieldTypes
-from phantomdb.query.planning.known_fields import KnownFields
-from phantomdb.query.support.bounded import Bounded
+from phantomdb.plugin import (
+    Bounded,
+    FieldTypes,
+    Inherited,
+    InvalidParameterValue,
+    KnownFields,
+    QueryEngine,
+    Rights,
+    Table,
+    rights_of,
+)
 
 if TYPE_CHECKING:
-    from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import Catalog, RowTransaction, Session
 
 SCHEMAS = "request.graphql.schemas"  # a setting by which a remote session closes all other schemas to its GraphQL
 CACHED_TEXTS = 1000  # documents of one schema; texts by their hash

@@ -69,7 +69,7 @@ from phantomdb.frontends.graphql.library import (
 from phantomdb.frontends.graphql.planning.compiler import Arguments
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.floats import with_floats
-from phantomdb.query.values.parameters import own_value, own_values
+from phantomdb.plugin import own_value, own_values
 
 ERRORS_MAX = 10
 NO_VARIABLES = VariableValues({}, {})

@@ -15,12 +15,9 @@ from typing import TYPE_CHECKING
 
 from graphql import FieldNode, GraphQLError, GraphQLFormattedError
 
-from phantomdb.core.errors import PhantomError
+from phantomdb.frontends.graphql._ext.json_writer import NotFinite, NullValue
 from phantomdb.frontends.graphql.violations import subject_of
-from phantomdb.query._ext.wire.json_writer import NotFinite, NullValue
-from phantomdb.query.activity.mistakes import is_mistake, report_mistake
-from phantomdb.query.errors import QueryError
-from phantomdb.query.support.budgets import explained
+from phantomdb.plugin import PhantomError, QueryError, budget_error, is_mistake, report_mistake
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.schema.model import Entity
@@ -75,7 +72,7 @@ def field_error(
 ) -> GraphQLFormattedError:
     """An error while a field was run or written, as the response has it. `entities`: those that it may be about."""
     extensions: dict[str, object] = {"code": INTERNAL}
-    message, error = "internal error", explained(error)
+    message, error = "internal error", budget_error(error)
     if isinstance(error, PhantomError):
         message, extensions["code"] = str(error), error.code
         if isinstance(error, QueryError):

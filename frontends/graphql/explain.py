@@ -13,11 +13,10 @@ from typing import TYPE_CHECKING
 
 from graphql import DirectiveLocation, GraphQLDirective
 
-from phantomdb.query.explain.measured import measured_plan
-from phantomdb.query.plans import plan
+from phantomdb.plugin import measured_plan, plan
 
 if TYPE_CHECKING:
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Session
 
 EXPLAIN = GraphQLDirective("explain", [DirectiveLocation.QUERY], description="Adds the query plans to the response.")
 

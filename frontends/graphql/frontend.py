@@ -16,12 +16,8 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, cast
 import msgspec
 from graphql import GraphQLError, GraphQLFormattedError
 
-from phantomdb.core._ext.support.work_limit import limited
-from phantomdb.core.errors import (
-    InvalidArgument,
-    PhantomError,
-    RetryableConflict,
-)
+from phantomdb.frontends.graphql._ext import json_writer
+from phantomdb.frontends.graphql._ext.json_writer import ObjectShape, ValueShape
 from phantomdb.frontends.graphql.brief import RESPONSE_BYTES_MAX, TEXT_CHARACTERS_MAX, VARIABLES_BYTES_MAX
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.coercion import own_inputs
@@ -42,26 +38,28 @@ from phantomdb.frontends.graphql.planning.compiler import Run
 from phantomdb.frontends.graphql.schema.additions import derives
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
-from phantomdb.query._ext.prepared.statements import RunCounter
-from phantomdb.query._ext.values.field_path import FieldMismatch
-from phantomdb.query._ext.wire import json_writer
-from phantomdb.query._ext.wire.json_writer import ObjectShape, ValueShape
-from phantomdb.query.catalog.objects import Table
-from phantomdb.query.errors import (
+from phantomdb.plugin import (
+    AT_ONCE_ERRORS,
+    BoundQuery,
+    FieldMismatch,
     GraphqlFailed,
+    InvalidArgument,
+    LiveCall,
+    LiveResult,
     MemoryBudgetExceeded,
+    PhantomError,
+    RetryableConflict,
+    RunCounter,
+    StalePlan,
+    Subscription,
+    Table,
+    read_inline,
+    run_until_committed,
+    with_work_limit,
 )
-from phantomdb.query.live.calls import LiveCall
-from phantomdb.query.live.queries import BoundQuery, LiveResult
-from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
-from phantomdb.query.prepared.inline_queries import read_inline
-from phantomdb.query.sessions.implicit import run_until_committed
-from phantomdb.query.sessions.session import StalePlan
-from phantomdb.query.tables.subscription import Subscription
 
 if TYPE_CHECKING:
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import RowTransaction, Session
 
 T = TypeVar("T")
 SHOWN_BYTES = 500  # of a response in its repr
@@ -293,7 +291,7 @@ class GraphqlSession:
                 return None
             began_s = counter.start_clock()
             compiled, catalog = request.compiled, cached.schema.catalog
-            values = limited(read_inline, self.session, compiled.fields, request.parameters, catalog)
+            values = with_work_limit(read_inline, self.session, compiled.fields, request.parameters, catalog)
             if isinstance(values, str):
                 return None
             data, errors = json_writer.write(compiled.shape, tuple(values), RESPONSE_BYTES_MAX)
@@ -404,7 +402,7 @@ class GraphqlSession:
         first, _ = request()
         field = first.compiled.fields[0]
         if first.compiled.routine is not None:
-            from phantomdb.query.live.calls import LiveCall
+            from phantomdb.plugin import LiveCall
 
             run = partial(own._rerun, text, operation_name, variables)
             call = LiveCall(own.session, run, first.compiled, dict(variables))

@@ -23,11 +23,9 @@ from graphql import (
     get_named_type,
 )
 
-from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, RequestError
 from phantomdb.frontends.graphql.planning.compiler import Compiler
-from phantomdb.query.context import current
-from phantomdb.query.support.budgets import charged_to
+from phantomdb.plugin import PhantomError, charged_to, current_statement
 
 ROOTS = {"__schema": SchemaMetaFieldDef, "__type": TypeMetaFieldDef}
 _REFERENCES = frozenset({"type", "ofType", "interfaces", "possibleTypes"})  # they lead from one type to another
@@ -50,7 +48,7 @@ def introspect(
     is_counted = not _reads_once(compiler, nodes, root_type, is_referenced=False)
     if is_counted:
         _count_fields(compiler, nodes, root_type)
-    check = current().check
+    check = current_statement().check
 
     def resolve_counted(resolve: Callable[..., object], *arguments: object, **named: object) -> object:
         try:

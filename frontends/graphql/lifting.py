@@ -52,10 +52,7 @@ from phantomdb.frontends.graphql.operations import NODE_BYTES, Operation, operat
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 from phantomdb.frontends.graphql.validation import findings_in
-from phantomdb.query.catalog.objects import Place, Table
-from phantomdb.query.support.bounded import Bounded
-from phantomdb.query.values import BIGINT, NUMERIC
-from phantomdb.query.values.json import read_fraction
+from phantomdb.plugin import BIGINT, NUMERIC, Bounded, Place, Table, read_fraction
 
 CACHED_SHAPES = 1000  # of one schema; also the limit for documents with variables
 SHAPE_CHARACTERS = 100_000  # the syntax trees of longer documents are large

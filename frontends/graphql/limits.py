@@ -17,8 +17,7 @@ import msgspec
 from graphql import FieldNode, GraphQLError
 from msgspec.structs import asdict
 
-from phantomdb.query.errors import InvalidParameterValue
-from phantomdb.query.support.structs import PublicStruct
+from phantomdb.plugin import InvalidParameterValue, PublicStruct
 
 LIMITS = "request.graphql.limits"  # a setting with Limits as JSON, by which a remote session can narrow its own
 ASSUMED_ROWS, ASSUMED_INNER_ROWS = 100, 10

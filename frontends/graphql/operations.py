@@ -26,8 +26,8 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.graphql._ext.input_reader import structure_of
+from phantomdb.frontends.graphql._ext.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.frontends.graphql.brief import FIELDS_MAX
 from phantomdb.frontends.graphql.coercion import Variables, own_inputs, with_coerced
 from phantomdb.frontends.graphql.errors import (
@@ -46,14 +46,10 @@ from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, CompiledFie
 from phantomdb.frontends.graphql.planning.slots import is_one_slot, with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.validation import Uses, fragments_of, validated
-from phantomdb.query._ext.prepared.statements import RunCounter
-from phantomdb.query._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
-from phantomdb.query.support.bounded import Bounded
+from phantomdb.plugin import Bounded, PhantomError, RunCounter
 
 if TYPE_CHECKING:
-    from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.enforcement.routes import Router
-    from phantomdb.query.planning.known_fields import KnownFields
+    from phantomdb.plugin import KnownFields, Router, Table
 
 CACHED_STRUCTURES = 100  # of one operation
 NODE_BYTES, FIELD_BYTES = 600, 4000  # about what a node of a syntax tree takes, and a compiled field

@@ -16,16 +16,13 @@ from typing import TYPE_CHECKING
 from phantomdb.frontends.graphql.fields.columns import stored_value
 from phantomdb.frontends.graphql.fields.functions import CompiledCall
 from phantomdb.frontends.graphql.fields.mutations import CompiledMutation
-from phantomdb.query.catalog.objects import Place
-from phantomdb.query.enforcement.routes import Router
-from phantomdb.query.errors import QueryError
+from phantomdb.plugin import Place, QueryError, Router
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.operations import Request
     from phantomdb.frontends.graphql.planning.compiler import Arguments
     from phantomdb.frontends.graphql.schema.model import Attribute
-    from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Catalog, Session
 
 _NOT_A_VALUE = (QueryError, ArithmeticError, TypeError, ValueError)  # the mutation's own run reports it
 

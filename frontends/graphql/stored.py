@@ -21,7 +21,7 @@ from graphql import (
     visit,
 )
 
-from phantomdb.query.support.bounded import Bounded
+from phantomdb.plugin import Bounded
 
 CACHED_TEXTS = 1000  # that were found to be stored ones in another layout
 GROWTH_MAX = 10  # a text that is so many times longer than any stored one is not even parsed

@@ -11,8 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from phantomdb.frontends.graphql.schema.model import DOCUMENT, Entity
-from phantomdb.query.catalog.objects import Place, Table
-from phantomdb.query.errors import QueryError
+from phantomdb.plugin import Place, QueryError, Table
 
 
 def subject_of(error: QueryError, entities: Iterable[Entity]) -> dict[str, object]:

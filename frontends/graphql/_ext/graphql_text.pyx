@@ -11,8 +11,7 @@ in their constants. A shape is a document, too: a line number in it identifies t
 from cpython.unicode cimport PyUnicode_DecodeUTF8
 from libc.string cimport memchr
 
-from phantomdb.core._ext.storage.status cimport raise_status
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
+from .buffers cimport Buffer, buffer_append, buffer_free, buffer_init
 
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL
@@ -212,11 +211,11 @@ def lift(str text not None, read):
             if kind == WRONG:
                 return None
             if kind == OTHER:
-                raise_if(buffer_append(&shape, <const char *> s + token.start, token.stop - token.start))
-                raise_if(buffer_append(&shape, "\n", 1))
+                buffer_append(&shape, <const char *> s + token.start, token.stop - token.start)
+                buffer_append(&shape, "\n", 1)
             else:
                 line = _LINES[is_list][kind]
-                raise_if(buffer_append(&shape, line, len(line)))
+                buffer_append(&shape, line, len(line))
             at = token.stop
     finally:
         buffer_free(&shape)
@@ -235,7 +234,3 @@ def starts(str text not None):
         result.append(characters)
         at = token.stop
     return result
-
-
-cdef inline int raise_if(int status) except -1:
-    return raise_status(status) if status < 0 else 0

@@ -27,6 +27,7 @@ from graphql import (
 )
 from msgspec import Struct
 
+from phantomdb.frontends.graphql._ext.json_writer import ConvertedShape
 from phantomdb.frontends.graphql.fields.basic import rows_of
 from phantomdb.frontends.graphql.planning.calls import Origin
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -43,8 +44,7 @@ from phantomdb.frontends.graphql.planning.groups import Groups
 from phantomdb.frontends.graphql.schema.aggregate_functions import FUNCTIONS, result_types, type_kind
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import SEARCH, Attribute, Entity
-from phantomdb.query._ext.wire.json_writer import ConvertedShape
-from phantomdb.query.values import INT, Kind
+from phantomdb.plugin import INT, Kind
 
 _PARTS = "YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE"
 _BY = GraphQLArgument(

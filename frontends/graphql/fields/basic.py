@@ -21,6 +21,7 @@ from functools import partial
 from graphql import FieldNode, GraphQLError
 from msgspec import Struct
 
+from phantomdb.frontends.graphql._ext.json_writer import ConstantShape, ConvertedShape, JsonShape
 from phantomdb.frontends.graphql.planning.calls import Origin, ResultSource, result_of, rows_call, value_call
 from phantomdb.frontends.graphql.planning.compiler import (
     WHOLE_ROW,
@@ -51,10 +52,7 @@ from phantomdb.frontends.graphql.schema.model import AGGREGATE, CONNECTIVES, Att
 from phantomdb.frontends.graphql.schema.records import HAS, operators_of_record
 from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.frontends.graphql.schema.scalars import identity_shape_of, loose_shape_of, scalar_of, shape_of
-from phantomdb.query._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape
-from phantomdb.query.plans import plan
-from phantomdb.query.plans.builder import Builder
-from phantomdb.query.values import BIGINT, DOUBLE, INT, JSON_TEXT, Kind
+from phantomdb.plugin import BIGINT, DOUBLE, INT, JSON_TEXT, Builder, Kind, plan
 
 
 class AttributeField(SchemaField, Struct, frozen=True):

@@ -11,9 +11,7 @@ from phantomdb.frontends.graphql.planning.compiler import Arguments
 from phantomdb.frontends.graphql.planning.records import storing
 from phantomdb.frontends.graphql.schema.comments import READ
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
-from phantomdb.query.catalog.objects import FLEXIBLE_KEY, Table
-from phantomdb.query.errors import InsufficientPrivilege, QueryError
-from phantomdb.query.tables.rows import DEFAULT
+from phantomdb.plugin import DEFAULT, FLEXIBLE_KEY, InsufficientPrivilege, QueryError, Table
 
 Row = tuple[Any, ...]
 Values = dict[tuple[int, tuple[str, ...]], Any]  # by column and path of the field in it

@@ -20,9 +20,7 @@ from phantomdb.frontends.graphql.planning.records import stored_value
 from phantomdb.frontends.graphql.planning.slots import type_of
 from phantomdb.frontends.graphql.schema.inputs import COMBINATIONS
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
-from phantomdb.query.functions.registry import resolve
-from phantomdb.query.values import BIGINT, JSON, JSON_NULL, Type
-from phantomdb.query.values.casts import caster
+from phantomdb.plugin import BIGINT, JSON, JSON_NULL, Type, caster, resolve_function
 
 _CHANGES = "set", *COMBINATIONS
 
@@ -65,7 +63,7 @@ def combined(kind: str, item: Attribute, value: Any, operand: Any) -> object:
     if kind == "append":
         return [*(value or ()), *stored_value(item.type, item.record, operand)]
     if value is not None:
-        operand = resolve("||", [JSON, JSON]).overload.python(caster(item.type, JSON)(value), operand)
+        operand = resolve_function("||", [JSON, JSON]).overload.python(caster(item.type, JSON)(value), operand)
     return stored_value(item.type, None, operand)
 
 
@@ -94,7 +92,7 @@ def _sum(item: Attribute, value: object, step: object) -> object:
 def _adder(left: Type | None, right: Type | None, result: Type | None) -> Callable[[object, object], object]:
     """SQL's operator for numbers of these types; None: a whole number. `result` None: of the operator's type."""
     types = [left or BIGINT, right or BIGINT]
-    plus = resolve("+", types)
+    plus = resolve_function("+", types)
     add, (first, second) = plus.overload.python, map(caster, types, plus.arguments)
     stored = caster(plus.result, result or plus.result)
     return lambda value, step: stored(add(first(value), second(step)))

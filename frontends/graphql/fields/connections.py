@@ -29,6 +29,15 @@ from graphql import (
 )
 from msgspec import Struct
 
+from phantomdb.frontends.graphql._ext import json_writer
+from phantomdb.frontends.graphql._ext.json_writer import (
+    ConstantShape,
+    ConvertedShape,
+    JsonShape,
+    ListShape,
+    ObjectShape,
+    ValueShape,
+)
 from phantomdb.frontends.graphql.fields.basic import order_of, rows_of
 from phantomdb.frontends.graphql.library import scalar_type
 from phantomdb.frontends.graphql.planning.calls import Origin
@@ -46,19 +55,7 @@ from phantomdb.frontends.graphql.planning.searches import FusedSource
 from phantomdb.frontends.graphql.planning.slots import PackedValues, pack, unpack
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Entity
-from phantomdb.query._ext.values.field_path import FieldMismatch
-from phantomdb.query._ext.wire import json_writer
-from phantomdb.query._ext.wire.json_writer import (
-    ConstantShape,
-    ConvertedShape,
-    JsonShape,
-    ListShape,
-    ObjectShape,
-    ValueShape,
-)
-from phantomdb.query.errors import FeatureNotSupported
-from phantomdb.query.plans import plan
-from phantomdb.query.values import BIGINT, BOOL, Kind, Type
+from phantomdb.plugin import BIGINT, BOOL, FeatureNotSupported, FieldMismatch, Kind, Type, plan
 
 DEFAULT_PAGE_ROWS = 100  # without `first` and `last`
 PAGE_ARGUMENTS = ("first", "last")  # numbers on which a plan depends

@@ -14,6 +14,7 @@ from typing import Any
 from graphql import FieldNode, GraphQLArgument, GraphQLBoolean, GraphQLField, GraphQLInt, GraphQLList, GraphQLNonNull
 from msgspec import Struct
 
+from phantomdb.frontends.graphql._ext.json_writer import ConstantShape, ConvertedShape, JsonShape
 from phantomdb.frontends.graphql.fields.basic import row_count, rows_skipped
 from phantomdb.frontends.graphql.planning.calls import ResultSource, ReturnedSource, rows_call, value_call
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -30,9 +31,7 @@ from phantomdb.frontends.graphql.planning.compiler import (
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.frontends.graphql.schema.scalars import shape_of
-from phantomdb.query._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape
-from phantomdb.query.plans import plan
-from phantomdb.query.values import BIGINT
+from phantomdb.plugin import BIGINT, plan
 
 
 def function_arguments(schema: SchemaBase, routine: Routine) -> dict[str, GraphQLArgument]:

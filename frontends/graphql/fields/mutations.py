@@ -32,6 +32,8 @@ from graphql import (
 )
 from msgspec import Struct
 
+from phantomdb.frontends.graphql._ext import json_writer
+from phantomdb.frontends.graphql._ext.json_writer import JsonShape, ValueShape
 from phantomdb.frontends.graphql.coercion import ArgumentsReader, arguments_reader
 from phantomdb.frontends.graphql.fields.basic import key_test, require_conditions, where
 from phantomdb.frontends.graphql.fields.combinations import changes_of
@@ -55,11 +57,7 @@ from phantomdb.frontends.graphql.planning.compiler import (
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.inputs import COMBINATIONS
 from phantomdb.frontends.graphql.schema.model import Entity, Key
-from phantomdb.query._ext.wire import json_writer
-from phantomdb.query._ext.wire.json_writer import JsonShape, ValueShape
-from phantomdb.query.errors import InsufficientPrivilege
-from phantomdb.query.plans import plan
-from phantomdb.query.values import BYTES, array
+from phantomdb.plugin import BYTES, InsufficientPrivilege, array, plan
 
 WRITTEN_ARGUMENTS = ("rows", "set", *COMBINATIONS)  # read when a mutation runs: no plan depends on them
 

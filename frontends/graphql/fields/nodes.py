@@ -20,6 +20,8 @@ from graphql import (
     GraphQLNonNull,
 )
 
+from phantomdb.frontends.graphql._ext import json_writer
+from phantomdb.frontends.graphql._ext.json_writer import ValueShape
 from phantomdb.frontends.graphql.fields.basic import row_field
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
@@ -35,9 +37,7 @@ from phantomdb.frontends.graphql.planning.compiler import (
 from phantomdb.frontends.graphql.planning.conditions import has_key
 from phantomdb.frontends.graphql.planning.slots import PackedValues, node_id, pack
 from phantomdb.frontends.graphql.schema.model import NODE_ID
-from phantomdb.query._ext.wire import json_writer
-from phantomdb.query._ext.wire.json_writer import ValueShape
-from phantomdb.query.plans import plan
+from phantomdb.plugin import plan
 
 
 class NodeIdField(SchemaField):

@@ -16,6 +16,7 @@ from typing import Any
 from graphql import FieldNode, GraphQLError, GraphQLField, GraphQLObjectType
 from msgspec import Struct
 
+from phantomdb.frontends.graphql._ext.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape
 from phantomdb.frontends.graphql.errors import OTHER_TYPE
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
@@ -29,8 +30,7 @@ from phantomdb.frontends.graphql.planning.compiler import (
 )
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, output_type
-from phantomdb.query._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape
-from phantomdb.query.values import JSON_NULL
+from phantomdb.plugin import JSON_NULL
 
 
 def object_field(entity: Entity, item: Attribute) -> GraphQLField:

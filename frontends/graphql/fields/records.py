@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from graphql import FieldNode, GraphQLField, GraphQLList, GraphQLNonNull, GraphQLOutputType
 from msgspec import Struct
 
+from phantomdb.frontends.graphql._ext.json_writer import ConvertedShape, ListShape
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
@@ -19,8 +20,7 @@ from phantomdb.frontends.graphql.planning.compiler import (
 from phantomdb.frontends.graphql.planning.records import ElementsSource, FieldsSource
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
-from phantomdb.query._ext.wire.json_writer import ConvertedShape, ListShape
-from phantomdb.query.plans import plan
+from phantomdb.plugin import plan
 
 
 def record_field(schema: SchemaBase, item: Attribute, record: Entity) -> GraphQLField:

@@ -26,6 +26,7 @@ from graphql import FieldNode, GraphQLArgument, GraphQLError, GraphQLField
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.frontends.graphql._ext.json_writer import ConvertedShape, JsonShape
 from phantomdb.frontends.graphql.coercion import ArgumentsReader, arguments_reader
 from phantomdb.frontends.graphql.library import argument
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -45,14 +46,11 @@ from phantomdb.frontends.graphql.python.rows import RowOf, entity_named
 from phantomdb.frontends.graphql.schema.additions import warn_once
 from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.names import field_name
-from phantomdb.query._ext.wire.json_writer import ConvertedShape, JsonShape
-from phantomdb.query.values.outputs import python_rows
+from phantomdb.plugin import python_rows
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.schema.base import SchemaBase
-    from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.catalog.rights import Rights
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Catalog, Rights, Session
 
 Function = Callable[..., object]
 Caller = Callable[["Session | None", list[object], dict[str, object]], object]  # (session, columns, arguments)

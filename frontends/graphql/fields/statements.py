@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from graphql import FieldNode
 from msgspec import Struct
 
+from phantomdb.frontends.graphql._ext.json_writer import JsonShape
 from phantomdb.frontends.graphql.coercion import ArgumentsReader
 from phantomdb.frontends.graphql.fields.basic import where
 from phantomdb.frontends.graphql.fields.columns import columns_of, name_column
@@ -27,16 +28,18 @@ from phantomdb.frontends.graphql.planning.records import stored_value
 from phantomdb.frontends.graphql.planning.slots import with_slots
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
-from phantomdb.query._ext.wire.json_writer import JsonShape
-from phantomdb.query.catalog.objects import Table, View
-from phantomdb.query.errors import NumericValueOutOfRange
-from phantomdb.query.functions.text.quoting import quote_ident
-from phantomdb.query.plans import plan
-from phantomdb.query.plans.builder import Builder
-from phantomdb.query.plugins.services import service
-from phantomdb.query.result import Result
-from phantomdb.query.values import Composite
-from phantomdb.query.values.casts import record_of
+from phantomdb.plugin import (
+    Builder,
+    Composite,
+    NumericValueOutOfRange,
+    Result,
+    Table,
+    View,
+    plan,
+    quote_ident,
+    record_of,
+    service,
+)
 
 _ASSIGNED = {"inc": "{0} + {1}", "merge": "coalesce({0}::jsonb || {1}::jsonb, {1}::jsonb)", "append": "{0} || {1}"}
 

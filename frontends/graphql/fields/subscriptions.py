@@ -32,6 +32,15 @@ from graphql import (
 )
 from msgspec import Struct
 
+from phantomdb.frontends.graphql._ext import json_writer
+from phantomdb.frontends.graphql._ext.json_writer import (
+    ConstantShape,
+    ConvertedShape,
+    JsonShape,
+    ListShape,
+    ObjectShape,
+    ValueShape,
+)
 from phantomdb.frontends.graphql.fields.basic import rows_of, select_rows
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS
 from phantomdb.frontends.graphql.planning.calls import Origin
@@ -50,26 +59,10 @@ from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.comments import READ, tags_of
 from phantomdb.frontends.graphql.schema.model import Entity, column_names
 from phantomdb.frontends.graphql.schema.scalars import scalar_of, shape_in_json
-from phantomdb.query._ext.wire import json_writer
-from phantomdb.query._ext.wire.json_writer import (
-    ConstantShape,
-    ConvertedShape,
-    JsonShape,
-    ListShape,
-    ObjectShape,
-    ValueShape,
-)
-from phantomdb.query.catalog.objects import Table
-from phantomdb.query.errors import FeatureNotSupported
-from phantomdb.query.live.queries import LiveUpdate
-from phantomdb.query.plans import plan
-from phantomdb.query.tables.rows import HIDDEN
-from phantomdb.query.values import BIGINT, JSON
+from phantomdb.plugin import BIGINT, HIDDEN, JSON, FeatureNotSupported, LiveUpdate, Table, plan
 
 if TYPE_CHECKING:
-    from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.subscription import Subscription
+    from phantomdb.plugin import Catalog, Session, Subscription
 
 _TOKEN, _JSON = scalar_of(BIGINT), scalar_of(JSON)
 _NUMBER, _TEXT = ValueShape(json_writer.INTEGER), ValueShape(json_writer.TEXT)

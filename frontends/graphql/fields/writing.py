@@ -32,10 +32,7 @@ from phantomdb.frontends.graphql.planning.slots import type_of, with_slots
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.inputs import UPSERT_BY, takes_upsert_by
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Junction, Relation
-from phantomdb.query.errors import InsufficientPrivilege, QueryError, RowNotWanted
-from phantomdb.query.plans import plan
-from phantomdb.query.tables.statement import RowStatement
-from phantomdb.query.values import Type
+from phantomdb.plugin import InsufficientPrivilege, QueryError, RowNotWanted, RowStatement, Type, plan
 
 Written = list[tuple[bytes, Row]]  # (row key, row)
 

@@ -10,9 +10,7 @@ from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, R
 from phantomdb.frontends.graphql.planning.records import planned_value
 from phantomdb.frontends.graphql.schema.model import Entity, Relation
 from phantomdb.frontends.graphql.schema.routines import Routine
-from phantomdb.query.catalog.objects import Table
-from phantomdb.query.plans import plan
-from phantomdb.query.values import BIGINT, BOOL, Type, array
+from phantomdb.plugin import BIGINT, BOOL, Table, Type, array, plan
 
 Origin = Relation | Routine | None  # of the rows of a field: a relation, a function, or the whole table
 

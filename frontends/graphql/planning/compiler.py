@@ -46,23 +46,22 @@ from graphql import (
 )
 from msgspec import Struct, field
 
+from phantomdb.frontends.graphql._ext.json_writer import (
+    ConstantShape,
+    ConvertedShape,
+    JsonShape,
+    ListShape,
+    ObjectShape,
+)
 from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
 from phantomdb.frontends.graphql.limits import READ_FEWER, Meter
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import DOCUMENT, Attribute, Entity, Relation
-from phantomdb.query._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
-from phantomdb.query.access.views import view_rows
-from phantomdb.query.catalog.objects import FLEXIBLE_KEY, Table, View
-from phantomdb.query.plans import plan
-from phantomdb.query.plans.builder import Builder
-from phantomdb.query.plugins.services import service
-from phantomdb.query.values import ANY, BYTES, TIMESTAMPTZ, Kind
+from phantomdb.plugin import ANY, BYTES, FLEXIBLE_KEY, TIMESTAMPTZ, Builder, Kind, Table, View, plan, service, view_rows
 
 if TYPE_CHECKING:
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
-    from phantomdb.query.values import Type
+    from phantomdb.plugin import RowTransaction, Session, Type
 
 SCHEMA_FIELD = "phantomdb"  # in the extensions of each field of the schema
 WHOLE_ROW = -1  # in place of the index of a column: the row itself

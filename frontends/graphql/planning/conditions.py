@@ -22,9 +22,7 @@ from msgspec.structs import replace
 
 from phantomdb.frontends.graphql.schema.model import Attribute
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
-from phantomdb.query.plans import plan
-from phantomdb.query.plans.builder import Builder
-from phantomdb.query.values import ANY, BOOL, DOUBLE, JSON, JSON_TEXT, REAL, TEXT, Kind, Type, array
+from phantomdb.plugin import ANY, BOOL, DOUBLE, JSON, JSON_TEXT, REAL, TEXT, Builder, Kind, Type, array, plan
 
 MANY_ITEMS = 50  # from this length on a list is one value of the plan, as a variable's list is
 

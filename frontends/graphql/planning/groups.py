@@ -9,15 +9,20 @@ from typing import Any
 
 from graphql import FieldNode, GraphQLError, GraphQLObjectType, get_named_type
 
+from phantomdb.frontends.graphql._ext import json_writer
+from phantomdb.frontends.graphql._ext.json_writer import (
+    ConstantShape,
+    ConvertedShape,
+    JsonShape,
+    ObjectShape,
+    ValueShape,
+)
 from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Arguments, Compiler, RowSource, Selection
 from phantomdb.frontends.graphql.planning.conditions import combine_conditions, condition, of_class, value_of
 from phantomdb.frontends.graphql.schema.aggregate_functions import result_type
 from phantomdb.frontends.graphql.schema.model import CONNECTIVES, Attribute, Entity, Relation
 from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, shape_of
-from phantomdb.query._ext.wire import json_writer
-from phantomdb.query._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape, ValueShape
-from phantomdb.query.plans import plan
-from phantomdb.query.values import BOOL, DATE, NUMERIC, TEXT, TIMESTAMP, Kind
+from phantomdb.plugin import BOOL, DATE, NUMERIC, TEXT, TIMESTAMP, Kind, plan
 
 
 class Groups:

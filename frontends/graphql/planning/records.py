@@ -13,12 +13,8 @@ from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.frontends.graphql.schema.records import type_of_record
 from phantomdb.frontends.graphql.schema.scalars import input_type
-from phantomdb.query.library.types.ranges.data_types import SpanType
-from phantomdb.query.plans import plan
-from phantomdb.query.plans.builder import Builder
-from phantomdb.query.values import BIGINT, BOOL, JSON_TEXT, TEXT, Type
-from phantomdb.query.values.casts import caster, record_of
-from phantomdb.query.values.json_text import store_in_order as json_of_document
+from phantomdb.plugin import BIGINT, BOOL, JSON_TEXT, TEXT, AbstractRange, Builder, Type, caster, plan, record_of
+from phantomdb.plugin import store_in_order as json_of_document
 
 T = TypeVar("T")
 _RANGE_FIELDS = "lower", "upper", "lower_inc", "upper_inc", "isempty"  # SQL's functions for the columns of a range
@@ -65,7 +61,7 @@ def _fields(entity: Entity, given: Arguments, convert: Callable[[Attribute, Any]
 
 def _bounds_type(entity: Entity) -> Type:
     span = type_of_record(entity).data_type
-    assert isinstance(span, SpanType)
+    assert isinstance(span, AbstractRange)
     return span.bounds_type
 
 

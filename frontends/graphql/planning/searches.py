@@ -19,10 +19,7 @@ from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, R
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.model import NEAR, Entity
 from phantomdb.frontends.graphql.schema.scalars import input_type
-from phantomdb.query.errors import InsufficientPrivilege
-from phantomdb.query.indexes.searchable import Searchable
-from phantomdb.query.plans import plan
-from phantomdb.query.values import BIGINT, BOOL, DOUBLE, TEXT
+from phantomdb.plugin import BIGINT, BOOL, DOUBLE, TEXT, InsufficientPrivilege, Searchable, plan
 
 RANK_OFFSET = 60.0
 # Only ranks up to this one are added up; a row without such a rank is scored by its best one. So the first n rows of

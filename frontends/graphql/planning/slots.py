@@ -26,15 +26,18 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.core._ext.codec.document import decode as decode_document
-from phantomdb.core._ext.codec.document import encode as encode_document
-from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.graphql.planning.conditions import Slot
 from phantomdb.frontends.graphql.schema.enums import Labels
 from phantomdb.frontends.graphql.schema.scalars import ALL_SCALARS
-from phantomdb.query.errors import FeatureNotSupported
-from phantomdb.query.plans.builder import type_of_value
-from phantomdb.query.values import ANY, Type
+from phantomdb.plugin import (
+    ANY,
+    FeatureNotSupported,
+    PhantomError,
+    Type,
+    decode_document,
+    encode_document,
+    type_of_value,
+)
 
 _PLAIN_SCALARS = frozenset(scalar.graphql for scalar in ALL_SCALARS)
 

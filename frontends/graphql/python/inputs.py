@@ -10,11 +10,10 @@ from msgspec import Struct
 
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, UnfitValue
 from phantomdb.frontends.graphql.python.types import ListOf, Member, Omittable, PythonType, Record, without_null
-from phantomdb.query.python_functions.results import Unfit
-from phantomdb.query.values import JSON_NULL
+from phantomdb.plugin import JSON_NULL, Unfit
 
 if TYPE_CHECKING:
-    from phantomdb.query.python_functions.validation import Validator
+    from phantomdb.plugin import AnnotationValidator
 
 _NOT_UNSET = "is-instance[Unset]"  # in the path of the problem that a value which was sent is not UNSET either
 
@@ -24,7 +23,7 @@ class Argument(Struct, frozen=True):
     `Field()`, which the function must not get. `plain`: as plain_class() gives it."""
 
     member: Member
-    validator: Validator
+    validator: AnnotationValidator
     shown: object = None
     fills_default: bool = False
     plain: type | None = None
@@ -80,7 +79,7 @@ class Column(NamedTuple):
     """A parameter that gets a value of the row. `where`: the names of its function and itself."""
 
     attribute: str
-    validator: Validator
+    validator: AnnotationValidator
     where: str
 
     def read(self, value: object) -> object:

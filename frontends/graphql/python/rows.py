@@ -18,12 +18,7 @@ from phantomdb.frontends.graphql.python.types import Output, PythonType, mismatc
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
-from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.objects import DEFAULT_SCHEMA
-from phantomdb.query.result.table_rows import TableRow
-from phantomdb.query.values import Type
-from phantomdb.query.values.casts import caster
-from phantomdb.query.values.parameters import own_value
+from phantomdb.plugin import DEFAULT_SCHEMA, Catalog, TableRow, Type, caster, own_value
 
 
 def qualified(name: str) -> str:

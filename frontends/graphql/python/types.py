@@ -32,20 +32,17 @@ from graphql import (
     GraphQLString,
 )
 
+from phantomdb.frontends.graphql._ext import json_writer
+from phantomdb.frontends.graphql._ext.json_writer import ConstantShape, JsonShape, ListShape, ObjectShape, ValueShape
 from phantomdb.frontends.graphql.errors import UnfitValue
 from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Compiler, Run
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.enums import STANDS_FOR, Labels
 from phantomdb.frontends.graphql.schema.scalars import as_generated, loose_shape_of, output_type
-from phantomdb.query._ext.wire import json_writer
-from phantomdb.query._ext.wire.json_writer import ConstantShape, JsonShape, ListShape, ObjectShape, ValueShape
-from phantomdb.query.errors import InvalidDefinition
-from phantomdb.query.python_functions.results import Unfit
-from phantomdb.query.types.ranges.values import Range
-from phantomdb.query.values import Enumeration, Interval, Type
+from phantomdb.plugin import Enumeration, Interval, InvalidDefinition, Range, Type, Unfit
 
 if TYPE_CHECKING:
-    from phantomdb.query.python_functions.validation import Validator
+    from phantomdb.plugin import AnnotationValidator
 
 NO_TABLE = 0  # the owner of fields and types that belong to no table
 
@@ -89,7 +86,7 @@ def parts_of(types: Iterable[PythonType]) -> Iterator[PythonType]:
         found += [one for one in type_.inner() if one not in found]
 
 
-def plain_class(validator: Validator) -> type | None:
+def plain_class(validator: AnnotationValidator) -> type | None:
     """The annotation, if it is a class whose instances pydantic returns as they are."""
     return next((class_ for class_ in (int, str, bool, float) if validator.annotation is class_), None)
 
@@ -153,7 +150,7 @@ class Omittable(PythonType):
 class Scalar(PythonType):
     """A value of a type of SQL. `bounds`: what the scalar asks of a result beyond its class, such as 32 bits."""
 
-    def __init__(self, type_: Type, bounds: Validator | None) -> None:
+    def __init__(self, type_: Type, bounds: AnnotationValidator | None) -> None:
         self.type, self._bounds = type_, bounds
 
     def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType:
@@ -244,7 +241,7 @@ class Checked(NamedTuple):
     """The type of a result, or of an attribute of one, with the rules of its annotation. `where` that annotation is."""
 
     type: PythonType
-    validator: Validator | None
+    validator: AnnotationValidator | None
     where: str
 
     def valid(self) -> Callable[[object], object]:

@@ -33,9 +33,7 @@ from phantomdb.frontends.graphql.schema.model import (
 from phantomdb.frontends.graphql.schema.names import Names, field_name
 from phantomdb.frontends.graphql.schema.records import add_objects
 from phantomdb.frontends.graphql.schema.routines import computed_names
-from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.objects import Relationship, Table
-from phantomdb.query.planning.known_fields import KnownFields
+from phantomdb.plugin import Catalog, KnownFields, Relationship, Table
 
 _WARNINGS_KEPT = 1000
 log = logging.getLogger("phantomdb.graphql")

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from phantomdb.frontends.graphql.planning.conditions import has_class
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity
-from phantomdb.query.errors import QueryError
-from phantomdb.query.functions.registry import resolve
-from phantomdb.query.values import INT, Kind, Type
+from phantomdb.plugin import INT, Kind, QueryError, Type, resolve_function
 
 FUNCTIONS = ("countDistinct", "sum", "avg", "min", "max")
 _UNORDERED = (Kind.ANY, Kind.ARRAY, Kind.BOOL)
@@ -24,7 +22,7 @@ def result_type(function: str, item: Attribute) -> Type | None:
     ):
         return None
     try:
-        return resolve(function, [item.type]).result
+        return resolve_function(function, [item.type]).result
     except QueryError:
         return None
 

@@ -15,15 +15,10 @@ from phantomdb.frontends.graphql.schema.inputs import Inputs
 from phantomdb.frontends.graphql.schema.lazy import LazySchema
 from phantomdb.frontends.graphql.schema.model import Entity, TypeNames
 from phantomdb.frontends.graphql.schema.routines import Routine
-from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.rights import rights_of
-from phantomdb.query.plans import plan
-from phantomdb.query.roles import AnyRole
-from phantomdb.query.support.bounded import Bounded
+from phantomdb.plugin import AnyRole, Bounded, Catalog, plan, rights_of
 
 if TYPE_CHECKING:
-    from phantomdb.query.context import ProgramFunctions
-    from phantomdb.query.plugins.services import BoundChange
+    from phantomdb.plugin import BoundChange, ProgramFunctions
 
 T = TypeVar("T")
 CACHED_SEARCHES = 100  # queries that mutations use to look up rows

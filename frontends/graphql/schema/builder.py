@@ -80,11 +80,7 @@ from phantomdb.frontends.graphql.schema.names import Names, type_name
 from phantomdb.frontends.graphql.schema.rights import entities_of, is_hidden
 from phantomdb.frontends.graphql.schema.routines import Routine, functions_of, routines
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
-from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, Table
-from phantomdb.query.catalog.rights import rights_of
-from phantomdb.query.planning.known_fields import KnownFields
-from phantomdb.query.values import TIMESTAMPTZ
+from phantomdb.plugin import DEFAULT_SCHEMA, TIMESTAMPTZ, Catalog, KnownFields, Table, rights_of
 
 _DATE_TIME = scalar_of(TIMESTAMPTZ).graphql
 _AS_OF = GraphQLArgument(_DATE_TIME, description="Rows as they were at this moment.")

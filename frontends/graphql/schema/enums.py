@@ -28,7 +28,7 @@ from graphql import (
     type_from_ast,
 )
 
-from phantomdb.query.values import Enumeration
+from phantomdb.plugin import Enumeration
 
 STANDS_FOR = "phantomdb: stands for"  # in the extensions of an input type: others whose variables it takes
 _NAME = re.compile(r"(?!__|(?:true|false|null)\Z)[A-Za-z_][A-Za-z0-9_]*")

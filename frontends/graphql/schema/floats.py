@@ -18,7 +18,7 @@ from graphql import (
 )
 
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
-from phantomdb.query.values import NUMERIC
+from phantomdb.plugin import NUMERIC
 
 _DECIMAL = scalar_of(NUMERIC).graphql
 

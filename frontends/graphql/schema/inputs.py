@@ -56,8 +56,7 @@ from phantomdb.frontends.graphql.schema.names import Names, constant_name, type_
 from phantomdb.frontends.graphql.schema.records import HAS, operators_of_record, type_of_record
 from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.frontends.graphql.schema.scalars import ALL_SCALARS, JSON_SCALAR, output_type, scalar_of
-from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.values import INT, TEXT, Enumeration, Kind, Type
+from phantomdb.plugin import INT, TEXT, Catalog, Enumeration, Kind, Type
 
 # (is it descending, do NULLs come first)
 SORT_ORDER = GraphQLEnumType(

@@ -28,21 +28,26 @@ from msgspec import Struct, field
 
 from phantomdb.frontends.graphql.schema.comments import READ, Tags, tags_of
 from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
-from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.lineage import references_of_views
-from phantomdb.query.catalog.objects import (
+from phantomdb.plugin import (
+    ANY,
     DEFAULT_SCHEMA,
     FLEXIBLE_KEY,
+    JSON,
+    Catalog,
+    Composite,
+    Enumeration,
     Function,
+    KnownField,
+    KnownFields,
     Place,
     Relationship,
+    Searchable,
     Table,
+    Type,
     View,
+    plan,
+    references_of_views,
 )
-from phantomdb.query.indexes.searchable import Searchable
-from phantomdb.query.planning.known_fields import Field, KnownFields
-from phantomdb.query.plans import plan
-from phantomdb.query.values import ANY, JSON, Composite, Enumeration, Type
 
 # Types of every schema. The type of a table with such a name ends with an underscore.
 RESERVED_TYPES = frozenset(
@@ -523,7 +528,7 @@ def _add_fields(entity: Entity, inferred: KnownFields) -> None:
     entity.attributes[DOCUMENT] = Attribute(DOCUMENT, fields.type, False, fields.id)
 
 
-def _known_name(names: Names, item: Field) -> str | None:
+def _known_name(names: Names, item: KnownField) -> str | None:
     """The name of a field's attribute; None: the field is left out."""
     wanted, other = field_name(item.name), spelled(item.name)
     if item.is_declared or names.is_free(wanted) or names.is_free(other):
@@ -531,7 +536,9 @@ def _known_name(names: Names, item: Field) -> str | None:
     return None
 
 
-def _members(column: int, path: tuple[str, ...], inferred: Field, declared: Field | None) -> tuple[Attribute, ...]:
+def _members(
+    column: int, path: tuple[str, ...], inferred: KnownField, declared: KnownField | None
+) -> tuple[Attribute, ...]:
     """The members of an object with declared fields: these, and those that its documents have. An object without
     declared fields has none: its documents may change, and requests that select its fields would become invalid."""
     if declared is None or declared.type != JSON or not declared.fields:

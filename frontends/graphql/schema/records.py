@@ -23,9 +23,7 @@ from phantomdb.frontends.graphql.schema.model import (
     full_name,
 )
 from phantomdb.frontends.graphql.schema.names import Names
-from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.types.ranges.interface import AbstractRange
-from phantomdb.query.values import BOOL, Composite, Type
+from phantomdb.plugin import BOOL, AbstractRange, Catalog, Composite, Type
 
 HAS = "has"  # the condition that a range contains an element
 _RANGE_COLUMNS = "lower", "upper", "lower_inclusive", "upper_inclusive", "is_empty"

@@ -13,9 +13,7 @@ from msgspec.structs import replace
 
 from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Grants, Relation
-from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.objects import Table, View
-from phantomdb.query.catalog.rights import Rights, rights_of
+from phantomdb.plugin import Catalog, Rights, Table, View, rights_of
 
 
 def entities_of(catalog: Catalog, audience: Audience, entities: dict[int, Entity]) -> dict[int, Entity]:

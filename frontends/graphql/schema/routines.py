@@ -25,9 +25,7 @@ from phantomdb.frontends.graphql.schema.model import (
 )
 from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled
 from phantomdb.frontends.graphql.schema.records import entity_of_type, record_entity
-from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.objects import Function, FunctionParameter
-from phantomdb.query.values import Composite, Type
+from phantomdb.plugin import Catalog, Composite, Function, FunctionParameter, Type
 
 # Those of lists. A function's argument of such a name gets an underscore at its end, if it returns a set.
 _LIST_ARGUMENTS = frozenset({"where", "orderBy", "limit", "offset", "having", "first", "last", "after", "before"})

@@ -48,13 +48,11 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.core.errors import PhantomError
+from phantomdb.frontends.graphql._ext import json_writer
+from phantomdb.frontends.graphql._ext.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
 from phantomdb.frontends.graphql.errors import OTHER_TYPE
 from phantomdb.frontends.graphql.library import scalar_type
-from phantomdb.query._ext.wire import json_writer
-from phantomdb.query._ext.wire.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
-from phantomdb.query.types.ranges.values import Multirange, Range
-from phantomdb.query.values import (
+from phantomdb.plugin import (
     BIGINT,
     BOOL,
     BYTES,
@@ -74,12 +72,15 @@ from phantomdb.query.values import (
     UUID_TYPE,
     Interval,
     Kind,
+    Multirange,
+    PhantomError,
+    Range,
     Type,
     array,
+    caster,
+    document_text,
+    read_fraction,
 )
-from phantomdb.query.values.casts import caster
-from phantomdb.query.values.json import read_fraction
-from phantomdb.query.values.json_outputs import document_text
 
 
 class Scalar(Struct, frozen=True):

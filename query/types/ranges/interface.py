@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cached_property
 from typing import ClassVar
 
-from phantomdb.query.types import DataType, Kind, Type, UserRange
+from phantomdb.query.types import Composite, DataType, Kind, Type, UserRange
 from phantomdb.query.types.ranges.syntax import Written
 
 
@@ -22,3 +23,8 @@ def types_of(of_range: UserRange, of_multirange: UserRange) -> tuple[Type, Type]
     """Returns the range type and the multirange type."""
     pair = of_range, of_multirange
     return Type(Kind.TEXT, name="range", user_ranges=pair), Type(Kind.TEXT, name="multirange", user_ranges=pair)
+
+    @cached_property
+    def bounds_type(self) -> Type:
+        """The text of a range has the two bounds as the text of this record has two fields, only in other brackets."""
+        return Composite(0, 0, "record", ("lower", "upper"), (self.element_type,) * 2).type

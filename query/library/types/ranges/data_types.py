@@ -21,7 +21,7 @@ from phantomdb.query.types import Cast
 from phantomdb.query.types.ranges import syntax
 from phantomdb.query.types.ranges.interface import AbstractRange
 from phantomdb.query.types.registry import register
-from phantomdb.query.values import BIGINT, DATE, INT, NUMERIC, TIMESTAMP, TIMESTAMPTZ, Kind, Type, record
+from phantomdb.query.values import BIGINT, DATE, INT, NUMERIC, TIMESTAMP, TIMESTAMPTZ, Kind, Type
 from phantomdb.query.values.coercion import Context
 
 if TYPE_CHECKING:
@@ -74,11 +74,6 @@ class SpanType(AbstractRange):
     @cached_property
     def subtype(self) -> Subtype:
         return subtype_of(self.element_type, self.is_discrete)
-
-    @cached_property
-    def bounds_type(self) -> Type:
-        """The text of a range has the two bounds as the text of this record has two fields, only in other brackets."""
-        return record(("lower", "upper"), [self.element_type] * 2)
 
     @property
     def _reads_datetimes(self) -> bool:

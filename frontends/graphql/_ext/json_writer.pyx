@@ -10,16 +10,14 @@ nearest enclosing nullable field becomes null, and the rest is kept.
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.list cimport PyList_GET_ITEM, PyList_GET_SIZE
+from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.mem cimport PyMem_Free
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 from libc.math cimport isfinite, llround
-from libc.stdint cimport int64_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.string cimport strlen
 
-from phantomdb.core._ext.storage.status cimport checked
-from ..text.json_text cimport put_integer, put_string
-from phantomdb.core._ext.codec.scalars cimport (Buffer, buffer_append, buffer_byte, buffer_free, buffer_init,
-                                                buffer_reserve, digits_append)
+from .buffers cimport Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, buffer_reserve
 
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL
@@ -88,9 +86,51 @@ cdef class JsonShape:
 
 
 cdef int put_text(object value, Buffer *out) except -1:
-    cdef Py_ssize_t size
+    """What needs no escape is copied in runs."""
+    cdef const char *hexadecimal = b"0123456789abcdef"
+    cdef const char *short_escapes = b"btn?fr"
+    cdef Py_ssize_t size, start = 0, i
     cdef const char *p = PyUnicode_AsUTF8AndSize(value, &size)
-    return put_string(p, size, out)
+    cdef uint8_t byte
+    buffer_byte(out, 34)
+    for i in range(size):
+        byte = <uint8_t> p[i]
+        if byte >= 32 and byte != 34 and byte != 92:
+            continue
+        buffer_append(out, p + start, i - start)
+        start = i + 1
+        buffer_byte(out, 92)
+        if byte >= 32:
+            buffer_byte(out, byte)
+        elif 8 <= byte <= 13 and byte != 11:
+            buffer_byte(out, short_escapes[byte - 8])
+        else:
+            buffer_append(out, b"u00", 3)
+            buffer_byte(out, hexadecimal[byte >> 4])
+            buffer_byte(out, hexadecimal[byte & 15])
+    buffer_append(out, p + start, size - start)
+    return buffer_byte(out, 34)
+
+
+cdef int put_digits(uint64_t value, Buffer *out) except -1:
+    cdef char digits[20]
+    cdef int start = 20
+    while start == 20 or value:
+        start -= 1
+        digits[start] = <char> (48 + value % 10)
+        value //= 10
+    return buffer_append(out, digits + start, 20 - start)
+
+
+cdef int put_integer(object value, Buffer *out) except -1:
+    cdef int overflow = 0
+    cdef long long number = PyLong_AsLongLongAndOverflow(value, &overflow)
+    if overflow:
+        text = str(value).encode()
+        return buffer_append(out, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
+    if number < 0:
+        buffer_byte(out, 45)
+    return put_digits(0 - <uint64_t> number if number < 0 else <uint64_t> number, out)
 
 
 cdef int put_float(double value, Buffer *out) except -1:
@@ -105,14 +145,14 @@ cdef int put_float(double value, Buffer *out) except -1:
         scaled = llround(value * FRACTION_SCALE)
         if <double> scaled / FRACTION_SCALE == value:        # at most 15 digits, so this text is unique
             if scaled < 0:
-                checked(buffer_byte(out, 45))
+                buffer_byte(out, 45)
                 scaled = -scaled
-            checked(digits_append(out, <uint64_t> scaled // <uint64_t> FRACTION_SCALE))
+            put_digits(<uint64_t> scaled // <uint64_t> FRACTION_SCALE, out)
             scaled %= <int64_t> FRACTION_SCALE
             while digits > 1 and scaled % 10 == 0:
                 scaled //= 10
                 digits -= 1
-            checked(buffer_reserve(out, digits + 1))
+            buffer_reserve(out, digits + 1)
             buffer_byte(out, 46)
             for i in range(digits):
                 out.data[out.size + digits - 1 - i] = <char> (48 + scaled % 10)
@@ -121,7 +161,7 @@ cdef int put_float(double value, Buffer *out) except -1:
             return 0
     text = PyOS_double_to_string(value, c"r", 0, Py_DTSF_ADD_DOT_0, NULL)
     try:
-        return checked(buffer_append(out, text, strlen(text)))
+        return buffer_append(out, text, strlen(text))
     finally:
         PyMem_Free(text)
 
@@ -162,16 +202,16 @@ cdef class ValueShape(JsonShape):
         if self.form == FORM_FLOAT:
             return put_float(value, out)
         if self.form == FORM_BOOLEAN:
-            return checked(buffer_append(out, b"true", 4) if value else buffer_append(out, b"false", 5))
+            return buffer_append(out, b"true", 4) if value else buffer_append(out, b"false", 5)
         if self.form == FORM_QUOTED_INTEGER:
-            checked(buffer_byte(out, 34))
+            buffer_byte(out, 34)
             put_integer(value, out)
-            return checked(buffer_byte(out, 34))
+            return buffer_byte(out, 34)
         converted = self.function(value)
         if self.form == FORM_QUOTED:
             return put_text(converted, out)
         text = (<str?> converted).encode()
-        return checked(buffer_append(out, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
+        return buffer_append(out, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
 
 
 cdef class ConstantShape(JsonShape):
@@ -183,7 +223,7 @@ cdef class ConstantShape(JsonShape):
         self.text = text.encode()
 
     cdef int put(self, object value, _Output output) except -1:
-        checked(buffer_append(&output.buffer, PyBytes_AS_STRING(self.text), PyBytes_GET_SIZE(self.text)))
+        buffer_append(&output.buffer, PyBytes_AS_STRING(self.text), PyBytes_GET_SIZE(self.text))
         return 1
 
 
@@ -211,7 +251,7 @@ cdef class ConvertedShape(JsonShape):
         if not self.is_nullable:
             output.errors.append(([], NullValue("null where the type has none")))
             return 0
-        checked(buffer_append(&output.buffer, b"null", 4))
+        buffer_append(&output.buffer, b"null", 4)
         return 1
 
 
@@ -250,7 +290,7 @@ cdef int put_or_null(JsonShape shape, object value, bint is_nullable, object ste
     output.buffer.size = size
     if not is_nullable:
         return 0
-    checked(buffer_append(&output.buffer, b"null", 4))
+    buffer_append(&output.buffer, b"null", 4)
     return 1
 
 
@@ -274,7 +314,7 @@ cdef class ObjectShape(JsonShape):
             output.buffer.size = 0
             buffer_byte(&output.buffer, 44 if keys else 123)
             put_text(name, &output.buffer)
-            checked(buffer_byte(&output.buffer, 58))
+            buffer_byte(&output.buffer, 58)
             keys.append(PyBytes_FromStringAndSize(output.buffer.data, output.buffer.size))
         self.keys = tuple(keys)
         self.positions = tuple([int(item[1]) for item in items])
@@ -287,10 +327,10 @@ cdef class ObjectShape(JsonShape):
         cdef Py_ssize_t i, position, presence, width = PyTuple_GET_SIZE(row)
         cdef object key, item
         if PyTuple_GET_SIZE(self.keys) == 0:
-            checked(buffer_byte(&output.buffer, 123))
+            buffer_byte(&output.buffer, 123)
         for i in range(PyTuple_GET_SIZE(self.keys)):
             key = <object> PyTuple_GET_ITEM(self.keys, i)
-            checked(buffer_append(&output.buffer, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key)))
+            buffer_append(&output.buffer, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
             position = <Py_ssize_t> <object> PyTuple_GET_ITEM(self.positions, i)
             presence = <Py_ssize_t> <object> PyTuple_GET_ITEM(self.presences, i)
             if position >= width or presence >= width:
@@ -302,7 +342,7 @@ cdef class ObjectShape(JsonShape):
                            <object> PyTuple_GET_ITEM(self.are_nullable, i) is True,
                            <object> PyTuple_GET_ITEM(self.names, i), output) == 0:
                 return 0
-        checked(buffer_byte(&output.buffer, 125))
+        buffer_byte(&output.buffer, 125)
         return 1
 
 
@@ -318,22 +358,23 @@ cdef class ListShape(JsonShape):
     cdef int put(self, object value, _Output output) except -1:
         cdef list items = <list?> value
         cdef Py_ssize_t i
-        checked(buffer_byte(&output.buffer, 91))
+        buffer_byte(&output.buffer, 91)
         for i in range(PyList_GET_SIZE(items)):
             if i:
-                checked(buffer_byte(&output.buffer, 44))
+                buffer_byte(&output.buffer, 44)
             if put_or_null(self.element, <object> PyList_GET_ITEM(items, i), self.is_nullable, i, output) == 0:
                 return 0
-        checked(buffer_byte(&output.buffer, 93))
+        buffer_byte(&output.buffer, 93)
         return 1
 
 
 def write(JsonShape shape not None, value, bytes_max=None):
+    cdef char storage[FIRST_BYTES]
     cdef _Output output = _Output()
     output.errors, output.bytes_max = [], <size_t> -1 if bytes_max is None else bytes_max
-    checked(buffer_reserve(&output.buffer, FIRST_BYTES))
+    buffer_init(&output.buffer, storage, FIRST_BYTES)
     if value is None or shape.put(value, output) == 0:
         output.buffer.size = 0
-        checked(buffer_append(&output.buffer, b"null", 4))
+        buffer_append(&output.buffer, b"null", 4)
     return (PyBytes_FromStringAndSize(output.buffer.data, output.buffer.size),
             [(path[::-1], error) for path, error in output.errors])
