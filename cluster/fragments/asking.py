@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import closing, suppress
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import chain
 from typing import TYPE_CHECKING, Generic, TypeVar, cast
 
@@ -19,7 +19,7 @@ from phantomdb.cluster.fragments.planning import Cut, Fragment, cut
 from phantomdb.cluster.fragments.portable import query_of, table_for_groups
 from phantomdb.cluster.fragments.row_sets import RowCodec, RowSet
 from phantomdb.cluster.planning.trips import is_for_one_group
-from phantomdb.core.errors import PhantomError, RetryableConflict
+from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.core.storage.sharding.pushdown import ShardedRanges, Share, add_reads
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, HASH_SLOT_COUNT, HashSlotsMoved, NotNow
@@ -41,12 +41,12 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.query.catalog.objects import Table
     from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.executors.placement import RowsOf
     from phantomdb.query.executors.rows.executor import RowPlan
     from phantomdb.query.planning.slices import Part
     from phantomdb.query.tables.rows import RowTransaction
 
 P = TypeVar("P")
-RowsOf = Callable[[plan.Query, "RowTransaction", Sequence[object]], Sequence[Sequence[object]]]
 LEAST_COST = 1500.0  # of a plan of the row executor that asks all groups, from which on fragments are cheaper
 COST_FACTOR = 1.25  # fragments that cost more than so many times that plan have lost its way of joining
 MOST_BYTES = 64 << 20  # of the rows of one fragment
@@ -54,6 +54,24 @@ MOST_PASSED = 63  # runs that do without fragments after one that was declined, 
 SIZES = 16  # plans of the rest that are kept, each for other numbers of gathered rows
 _NOT_ENCODED = (TypeError, ValueError, OverflowError)
 _decode_answer = msgpack.Decoder(Answer).decode
+
+
+def distributed(
+    query: plan.Query,
+    catalog: Catalog,
+    engine: QueryEngine,
+    rival: RowPlan | None,
+    prepare: Callable[[plan.Query, bool], P],
+    shared: frozenset[int] = frozenset(),
+) -> DistributedQuery[P] | None:
+    """Implements Placement.distributed(). For `shared` see paying_cut()."""
+    try:
+        if (parts := paying_cut(query, catalog, engine, rival, shared)) is None:
+            return None
+        replan = partial(distributed, query, catalog, engine, rival, prepare)
+        return DistributedQuery(parts, catalog, engine, prepare, replan)
+    except (InvalidArgument, QueryError, RecursionError):  # it cannot be sent, or is nested too deeply
+        return None
 
 
 def paying_cut(
@@ -109,11 +127,6 @@ class DistributedQuery(Generic[P]):
             [table for table, marks in self._marks.items() if marks.may_lag(core) or marks.has_any(core)]
         )
         return self._replan(shared) if shared else self
-
-    @property
-    def group_count(self) -> int:
-        routing = self._engine.store.engine.routing
-        return 0 if routing is None else len(set(routing.router.owners()))
 
     def gather(
         self, rows: RowTransaction, parameters: Sequence[object], rows_of: RowsOf, *, is_exact: bool
@@ -200,6 +213,12 @@ class PreparedFragment:
             return None
         lists = [values for choices in self._choices for _, values in choices]  # none for tables that lie in one group
         return max([sum(2 if value.type.element else 1 for value in values) for values in lists], default=1)
+
+    def describe(self) -> str:
+        """Returns the groups that it asks, for EXPLAIN."""
+        routing, count = self._engine.store.engine.routing, self.value_count
+        group_count = 0 if routing is None else len(set(routing.router.owners()))
+        return f"all {group_count}" if count is None else f"1 of {group_count}{'' if count == 1 else ' for each value'}"
 
     def row_plan(self, catalog: Catalog) -> RowPlan | None:
         """Returns the plan that a group with all rows would choose, or None if it would use the vector executor."""

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.routing import Routing
     from phantomdb.query.changes.programs import ChangeProgram
     from phantomdb.query.engine import QueryEngine
-    from phantomdb.query.execution.queries import QueryExecutor
+    from phantomdb.query.executors.placement import PlannedQuery, RowsOf
     from phantomdb.query.result import Row
     from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.query.tables.rows import RowTransaction
@@ -65,53 +65,54 @@ class Run(Protocol):
 
 
 def change_in_groups(
-    executor: QueryExecutor, program: ChangeProgram, rows: RowTransaction, parameters: Sequence[object]
+    engine: QueryEngine,
+    program: ChangeProgram,
+    source: PlannedQuery,
+    rows: RowTransaction,
+    parameters: Sequence[object],
+    rows_of: RowsOf,
 ) -> int | None:
     """Has the groups run the last statement of a transaction, and returns the number of changed rows. Returns None,
     having changed nothing, if this node has to run it."""
     core, routing = rows.transaction.core, rows.transaction.core.engine.routing
-    if routing is None or not (_is_large(executor, program, rows) and _may_delegate(executor, program, rows)):
+    if routing is None or not (_is_large(source, rows) and _may_delegate(engine, program, rows)):
         return None
     try:
-        if (opened := _requests(executor, program.statement, rows, parameters)) is None:
+        if (opened := _requests(engine, program.statement, rows, parameters, rows_of)) is None:
             return None
         with closing(pieces_of(*opened)) as pieces:
             return _count(routing, rows, *opened, pieces)
     except (StatementCancelled, MemoryBudgetExceeded, RetryableConflict):
         raise
     except (*DECLINED, RecursionError):
-        executor.session.engine.shortcuts.missed("fragment_declined")
+        engine.shortcuts.missed("fragment_declined")
         take_back(core)
         return None
 
 
-def _is_large(executor: QueryExecutor, program: ChangeProgram, rows: RowTransaction) -> bool:
-    if program.query is None:
-        return False
-    prepared = executor.prepared.of(program.query, rows.catalog)
+def _is_large(prepared: PlannedQuery, rows: RowTransaction) -> bool:
     row_plan = prepared.row_plan(rows.transaction.core) or prepared.row_plan(is_forced=True)
     if row_plan is None or row_plan.estimated_rows < LEAST_ROWS:
         return False
     return not names_tenant(prepared.query.plan, rows.catalog)  # that statement is routed, and needs no other group
 
 
-def _may_delegate(executor: QueryExecutor, program: ChangeProgram, rows: RowTransaction) -> bool:
-    session, transaction, table = executor.session, rows.transaction, rows.catalog.get(program.table)
+def _may_delegate(engine: QueryEngine, program: ChangeProgram, rows: RowTransaction) -> bool:
+    transaction, table = rows.transaction, rows.catalog.get(program.table)
     return (
-        session.engine.store.allowed_format() >= FORMAT_OF_LARGE_VALUES  # older nodes do not know the request
+        engine.store.allowed_format() >= FORMAT_OF_LARGE_VALUES  # older nodes do not know the request
         and not (transaction.is_pessimistic or transaction.core.write_count or transaction.core.routed)
-        and not (session.settings.only_executor or (rows.routines is not None and rows.routines.is_replica))
-        and executor.profiles is None  # EXPLAIN ANALYZE counts the rows of its own query
+        and not (rows.routines is not None and rows.routines.is_replica)
         and isinstance(table, Table)
         and lies_in_groups(rows, table)
     )
 
 
 def _requests(
-    executor: QueryExecutor, statement: plan.Change, rows: RowTransaction, parameters: Sequence[object]
+    engine: QueryEngine, statement: plan.Change, rows: RowTransaction, parameters: Sequence[object], rows_of: RowsOf
 ) -> tuple[ShardedRanges, dict[Share, Change]] | None:
     """Returns the first request for each group, or None if the statement needs its session or more than one scan."""
-    engine, catalog = executor.session.engine, rows.catalog
+    catalog = rows.catalog
     if not isinstance(statement, plan.Update | plan.Delete) or statement.returning is not None:
         return None
     if (sent := portable(plan.Modify(statement), rows.is_sharded, lambda _table: None)) is None:
@@ -126,7 +127,7 @@ def _requests(
     fragment, encoded = PreparedFragment(source, catalog, engine), codec.encode(sent.node.change)
     if (ranges := fragment.ranges(rows.transaction.core)) is None:
         return None
-    starts = fragment.starts(rows, parameters, executor.rows_of, ranges, is_exact=True)
+    starts = fragment.starts(rows, parameters, rows_of, ranges, is_exact=True)
     return ranges, {share: Change(start.run, start, encoded, _version_of(rows)) for share, start in starts.items()}
 
 

@@ -6,7 +6,7 @@ from collections.abc import Generator, Sequence
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from phantomdb.cluster.fragments.asking import PreparedFragment, RowsOf
+from phantomdb.cluster.fragments.asking import PreparedFragment
 from phantomdb.cluster.fragments.messages import Declined
 from phantomdb.cluster.fragments.planning import undivided
 from phantomdb.cluster.fragments.row_sets import RowCodec
@@ -19,6 +19,7 @@ from phantomdb.query.result import Result, result_of
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.executors.placement import RowsOf
     from phantomdb.query.planning.slices import Part
     from phantomdb.query.plans import plan
     from phantomdb.query.tables.rows import RowTransaction

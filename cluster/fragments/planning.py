@@ -20,6 +20,7 @@ from phantomdb.cluster.planning.equalities import equal_pairs, unconverted
 from phantomdb.cluster.planning.trips import is_for_one_group
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.engine import QueryEngine
+from phantomdb.query.executors.placement import gather_name
 from phantomdb.query.executors.rows import executor
 from phantomdb.query.executors.rows.joins import implied_conditions
 from phantomdb.query.planning.optimizer import optimize
@@ -94,11 +95,6 @@ def undivided(query: plan.Query, catalog: Catalog, engine: QueryEngine) -> Fragm
     estimate decides that, so all nodes agree."""
     cutter = _Cutter(catalog, engine, 0, 0, frozenset(), is_large=True)
     return cutter.fragment(query) if cutter.is_divided(query.plan) else None
-
-
-def gather_name(position: int) -> str:
-    """What EXPLAIN calls the rows of a query's fragment."""
-    return f"Gather {position + 1}"
 
 
 class _Cutter:

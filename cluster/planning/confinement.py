@@ -21,9 +21,14 @@ from phantomdb.cluster.planning.equalities import (
     hashed_columns,
     with_carried_values,
 )
+<<<<<<< HEAD
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.query._ext.values.row_expressions import EvaluationContext
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, VERSION_KEY
+=======
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.query._ext.rows.row_expressions import EvaluationContext
+>>>>>>> b00a96530 (Let statements reach shards through one interface, Placement)
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import QueryError
 from phantomdb.query.plans import plan
@@ -35,7 +40,6 @@ from phantomdb.query.tables.tenants.shared import SharedTenants
 from phantomdb.query.values import INT
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine import Engine
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.tables.layout_cache import LayoutCache
 
@@ -80,13 +84,6 @@ def has_marks(table: Table, layouts: LayoutCache) -> bool:
     return bool(
         prefix and prefix.shared and len(prefix.places) == len(table.spread_by) and not layouts.of(table).expiry
     )
-
-
-def present(engine: Engine, version: bytes | None) -> TransactionCore | None:
-    """A transaction for reading, which ends with its last reference. None: the catalog has not that version any
-    more."""
-    core = TransactionCore(engine, False, 0, 1 << 20)
-    return core if version is None or TransactionKeySpace(core, CATALOG_PREFIX).get(VERSION_KEY) == version else None
 
 
 def confinement_of(query: plan.Query, catalog: Catalog, layouts: LayoutCache) -> Confinement | None:

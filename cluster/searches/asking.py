@@ -36,11 +36,7 @@ _decode_answer = msgpack.Decoder(Answer).decode
 
 
 class InGroups:
-    """scan() and ranked() of a method, for an index that may be sharded at the reader's snapshot. All calls must have
-    the same conditions, with any values.
-
-    With `row_keys`, the last search of each call is none of the method. It has the first values of the keys of all rows
-    that the caller wants, and the groups without such rows are only asked to count."""
+    """Implements GroupSearch."""
 
     def __init__(self, method: IndexMethod, index: Index, table: Table, row_keys: OrderedKeys | None = None) -> None:
         self._method, self._index, self._table, self._row_keys = method, index, table, row_keys
@@ -72,7 +68,6 @@ class InGroups:
             return here()
 
     def counts(self, reader: EntryReader, keys: OrderedKeys, order: Search) -> Counts | None:
-        """The sums of what the method's count() notes in the groups; None: the caller has to count by itself."""
         try:
             return self._begin(Task.COUNT, reader, keys, [order], ALL_HASH_SLOTS).count()
         except Declined:

@@ -31,8 +31,8 @@ from phantomdb.query.support.shortcuts import Shortcuts
 
 if TYPE_CHECKING:
     from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.executors.placement import Placement
     from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.work.in_groups import GroupWork
 
 _ADDRESS = re.compile(r"(?>.*?://).*|[\w.-]+:\d+")
 
@@ -79,7 +79,7 @@ class Instance:
                 self.store.check_usable()
                 from phantomdb.query.engine import QueryEngine
 
-                self._queries = QueryEngine(self.store, self.shortcuts, self.session, _group_work)
+                self._queries = QueryEngine(self.store, self.shortcuts, self.session, _sharded_placement)
                 if self.store.replica is None and not (self.store.options.read_only or self.store.is_attached):
                     self.rebuild_outdated()
                 elif self.store.options.read_only and self._queries.may_have_outdated_keys():
@@ -280,7 +280,7 @@ def _watch_end_of_worker(_pid: int) -> None:
 atexit.register(_abandon_all)
 
 
-def _group_work(engine: QueryEngine) -> GroupWork:
-    from phantomdb.cluster.fragments.definitions import FragmentWork
+def _sharded_placement(engine: QueryEngine) -> Placement:
+    from phantomdb.cluster.placement import ShardedPlacement
 
-    return FragmentWork(engine)
+    return ShardedPlacement(engine)

@@ -19,6 +19,8 @@ _PACKAGES = (
     "phantomdb.core",
     "phantomdb.query",
     "phantomdb.embedded",
+    "phantomdb.cluster.fragments",
+    "phantomdb.cluster.searches",
     "phantomdb.files",
     "phantomdb.frontends",
     "phantomdb.server.node",
@@ -26,7 +28,7 @@ _PACKAGES = (
 )
 # Of these, the parts that they load themselves will do. Arrow and DuckDB load pandas, if it is installed, with the
 # first value that they get from Python.
-_MODULES = ("duckdb", "pandas", "regex", "Stemmer")
+_MODULES = ("phantomdb.cluster.placement", "duckdb", "pandas", "regex", "Stemmer")
 
 
 def warm_up() -> None:

@@ -24,6 +24,11 @@ from phantomdb.query.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Ta
 from phantomdb.query.catalog.upkeep import needs_upkeep
 from phantomdb.query.context import StatementContext
 from phantomdb.query.errors import UndefinedTable, WrongObjectType
+<<<<<<< HEAD
+=======
+from phantomdb.query.executors.placement import Placement
+from phantomdb.query.memory import account
+>>>>>>> b00a96530 (Let statements reach shards through one interface, Placement)
 from phantomdb.query.support.budgets import current_budget
 from phantomdb.query.tables.rows import TableStore
 
@@ -40,9 +45,9 @@ if TYPE_CHECKING:
     from phantomdb.query.state.routines import Caller, CallingSession, DetachedRoutines
     from phantomdb.query.support.shortcuts import Shortcuts
     from phantomdb.query.tables.upkeep import Upkeep
-    from phantomdb.query.tables.work.in_groups import GroupWork
 
 T = TypeVar("T")
+_LOCAL = Placement()
 
 
 class SharedCache(ABC):
@@ -96,20 +101,22 @@ class _Part(Generic[T]):
 class QueryEngine:
     """What all sessions of a database share. It is created on first use, and all threads may use it."""
 
-    is_of_group = False  # it runs fragments on the store of a group: fragments/group.py
+    is_of_group = False  # it runs fragments on the store of a group: cluster/fragments/group.py
 
     def __init__(
         self,
         store: Store,
         shortcuts: Shortcuts,
         open_session: Callable[[str], CallingSession] | None = None,
-        group_work: Callable[[QueryEngine], GroupWork] | None = None,
+        sharded: Callable[[QueryEngine], Placement] | None = None,
     ) -> None:
-        """`open_session`: a method of the database, which the engine does not keep open."""
+        """`open_session`: a method of the database, which the engine does not keep open. `sharded`: makes the
+        placement for the time when the store has sharded tables."""
         self._open_session = None if open_session is None else WeakMethod(open_session)
         self.store, self.shortcuts, self.transaction_bytes = store, shortcuts, store.transaction_bytes
         self.tables = TableStore(store)
-        self._group_work = group_work
+        self.tables.sample_in_groups = lambda *asked: self.placement.sample(*asked)  # noqa: PLW0108 - it may change
+        self._make_sharded = sharded
         self.limits = account.Limits.of(store.options)
         account.assume(self.limits)
         self.plan_bytes = 0  # about what the plans in the shared caches take
@@ -165,7 +172,7 @@ class QueryEngine:
         work pending."""
         from phantomdb.query.tables.upkeep import Upkeep
 
-        return Upkeep(self.tables, self.background_context, self.group_work)
+        return Upkeep(self.tables, self.background_context, lambda: self.placement.group_work())  # noqa: PLW0108
 
     @property
     def has_older_nodes(self) -> bool:
@@ -207,9 +214,14 @@ class QueryEngine:
 
         return DetachedRoutines(self._new_session, lambda: self.tables.catalogs.as_of(0), caller, table)
 
-    def group_work(self) -> GroupWork | None:
-        """Returns what does the work of definitions in the groups, or None if there are no groups."""
-        return self._group_work(self) if self._group_work is not None and self.store.engine.has_rules else None
+    @property
+    def placement(self) -> Placement:
+        """Where the rows are now. Tables may be sharded while the database is open."""
+        return self._sharded if self.store.engine.has_rules else _LOCAL
+
+    @_Part
+    def _sharded(self) -> Placement:
+        return _LOCAL if self._make_sharded is None else self._make_sharded(self)
 
     def background_context(self, table: int = 0) -> StatementContext:
         """Returns the context for computing the expressions of indexes without a session. Those of a `table` are

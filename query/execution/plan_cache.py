@@ -22,13 +22,13 @@ from collections.abc import Callable, Hashable, Sequence
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.core.errors import InvalidArgument
 from phantomdb.query._ext.rows.runs.plans import PreparedRun
 from phantomdb.query._ext.rows.spilling.holding import size_of
 from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.keys import CATALOG_PREFIX, VERSION_KEY
 from phantomdb.query.engine import SharedCache
-from phantomdb.query.errors import QueryError
 from phantomdb.query.execution.dependencies import Dependencies
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import (
@@ -46,12 +46,11 @@ from phantomdb.query.plans.rewrite import parts_among, walk
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.fragments.asking import DistributedQuery
-    from phantomdb.cluster.planning.confinement import Confinement
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.engine import Engine
     from phantomdb.query.changes.programs import ChangeProgram
     from phantomdb.query.engine import QueryEngine
     from phantomdb.query.execution.guarded import Guarded
+    from phantomdb.query.executors.placement import Confinement, Distributed
     from phantomdb.query.executors.rows.executor import RowPlan
     from phantomdb.query.planning.statistics import PlannerStatistics
     from phantomdb.query.planning.variants import Deciding
@@ -77,6 +76,13 @@ def _with_indexes(statement: S, catalog: Catalog) -> S:
     from phantomdb.query.planning.scores import with_indexes
 
     return with_indexes(statement, catalog)
+
+
+def present(engine: Engine, version: bytes | None) -> TransactionCore | None:
+    """A transaction for reading, which ends with its last reference. None: the catalog has not that version any
+    more."""
+    core = TransactionCore(engine, False, 0, 1 << 20)
+    return core if version is None or TransactionKeySpace(core, CATALOG_PREFIX).get(VERSION_KEY) == version else None
 
 
 def _bytes_of(statement: plan.Statement) -> int:
@@ -111,17 +117,14 @@ class PreparedQuery(PreparedRun):
             from phantomdb.query.planning.optimizer.keys import use_keys
 
             self.query = use_keys(self.query, catalog)
-        self.may_have_fragments = False
-        if engine.store.engine.has_rules:
-            from phantomdb.cluster.planning.equalities import with_carried_values
-
-            self.query = with_carried_values(self.query, catalog)
-            self.may_have_fragments = origin is None
+        placement = engine.placement
+        self.query = placement.narrowed(self.query, catalog)
+        self.may_have_fragments = placement.has_shards and origin is None
         if traits & SUBQUERY and not self.may_have_fragments:
             from phantomdb.query.planning.optimizer.pages import limit_first
 
             self.query = limit_first(self.query)
-        self._distributed: list[DistributedQuery[PreparedQuery] | None] = []  # empty until it is planned
+        self._distributed: list[Distributed[PreparedQuery] | None] = []  # empty until it is planned
         self._without_fragments: PreparedQuery | None = None
         self.has_changes = bool(traits & MODIFIES)
         self.writes_beside_calls = bool(traits & (WRITES | MODIFIES))  # a table's checks may have calls, too
@@ -140,9 +143,7 @@ class PreparedQuery(PreparedRun):
 
     def confine(self) -> None:
         """Prepares the twin for for_run(), if the query can have one."""
-        from phantomdb.cluster.planning.confinement import confinement_of
-
-        if (confinement := confinement_of(self.query, self.catalog, self._engine.tables.layouts)) is not None:
+        if (confinement := self._engine.placement.confinement(self.query, self.catalog)) is not None:
             twin = PreparedQuery(self._engine, confinement.query, self.catalog)
             twin.origin, self._confined = self.origin, (confinement, twin)
 
@@ -154,8 +155,6 @@ class PreparedQuery(PreparedRun):
         return twin if confinement.holds(core, parameters) else self
 
     def _present(self, version: bytes | None) -> TransactionCore | None:
-        from phantomdb.cluster.planning.confinement import present
-
         return present(self._engine.store.engine, version)
 
     def is_for(self, catalog: Catalog) -> bool:
@@ -164,7 +163,7 @@ class PreparedQuery(PreparedRun):
         if catalog is self.catalog or catalog.version == self.catalog.version:
             return True
         engine = self._engine
-        if not engine.shortcuts.are_on or engine.store.engine.has_rules or self.has_changes:
+        if not engine.shortcuts.are_on or engine.placement.has_shards or self.has_changes:
             return False
         if not self._dependencies.hold_in(catalog):
             return False
@@ -232,7 +231,7 @@ class PreparedQuery(PreparedRun):
             planned = self._pausing = [first_rows() if may_pause(self.query) else None]
         return planned[0]
 
-    def distributed(self, core: TransactionCore | None) -> DistributedQuery[PreparedQuery] | None:
+    def distributed(self, core: TransactionCore | None) -> Distributed[PreparedQuery] | None:
         """The query as fragments, for a run that row_plan() does not serve. None: no part of it can run in groups."""
         planned = self._planned_fragments()
         return planned.for_run(core) if planned and (core := core or self._present(None)) else None
@@ -242,24 +241,13 @@ class PreparedQuery(PreparedRun):
         """Whether some runs that row_plan() does not serve have distributed()."""
         return self._planned_fragments() is not None
 
-    def _planned_fragments(self) -> DistributedQuery[PreparedQuery] | None:
+    def _planned_fragments(self) -> Distributed[PreparedQuery] | None:
         if not (planned := self._distributed):
             planned = self._distributed = [self._as_fragments(None)]
         return planned[0]
 
-    def _as_fragments(
-        self, rival: RowPlan | None, shared: frozenset[int] = frozenset()
-    ) -> DistributedQuery[PreparedQuery] | None:
-        from phantomdb.cluster.fragments.asking import DistributedQuery, paying_cut
-
-        try:
-            parts = paying_cut(self.query, self.catalog, self._engine, rival, shared)
-            if parts is None:
-                return None
-            replan = partial(self._as_fragments, rival)
-            return DistributedQuery(parts, self.catalog, self._engine, self._in_its_place, replan)
-        except (InvalidArgument, QueryError, RecursionError):  # it cannot be sent, or is nested too deeply
-            return None
+    def _as_fragments(self, rival: RowPlan | None) -> Distributed[PreparedQuery] | None:
+        return self._engine.placement.distributed(self.query, self.catalog, rival, self._in_its_place)
 
     def without_fragments(self) -> PreparedQuery:
         """The same query for a run in which all rows come to this node."""

@@ -7,8 +7,8 @@ The row executor also takes queries of any size that DuckDB would answer differe
 (rows/delegated.py); those that the vector executor hands back because it cannot hold a value or runs out of memory; and
 those for which DuckDB might need more than a request's budget of memory (vector/bounds.py).
 
-Of a large query of sharded tables, the fragments run first, in the groups (fragments/). The rest is then a query like
-any other.
+Of a large query of sharded tables, the fragments run first, in the groups (executors/placement.py). The rest is then a
+query like any other.
 """
 
 from __future__ import annotations
@@ -389,7 +389,7 @@ class QueryExecutor:
         """Whether paused() is worth a statement. A definition that keeps writers out must see all that it has
         written."""
         session, transaction = self.session, rows.transaction
-        if session.engine.store.engine.has_rules or session.settings.only_executor or self.profiles is not None:
+        if session.engine.placement.has_shards or session.settings.only_executor or self.profiles is not None:
             return False
         if session.call_stack.earlier_view or session.call_stack.reads or transaction.is_holding:
             return False
@@ -417,12 +417,9 @@ class QueryExecutor:
     def stream_part(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], part: Part
     ) -> Generator[Result]:
-        """Yields, in pieces, the rows that some groups give for the query: see fragments/parts.py."""
-        from phantomdb.cluster.fragments.parts import results_of
-
-        prepared, engine = self.prepared.of(query, rows.catalog), self.session.engine
-        is_exact = prepared.is_exact
-        return results_of(prepared.query, engine, rows, parameters, self.rows_of, part, is_exact=is_exact)
+        """Yields, in pieces, the rows that some groups give for the query."""
+        prepared, placement = self.prepared.of(query, rows.catalog), self.session.engine.placement
+        return placement.read_part(prepared.query, rows, parameters, self.rows_of, part, is_exact=prepared.is_exact)
 
     def _rehearsed(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> VectorResult:
         """A stream that will not be handed back after its first rows. If the result is long, the columns in which that

@@ -47,8 +47,8 @@ from phantomdb.query.tables.rows import RowTransaction
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.cluster.fragments.row_sets import RowSet
     from phantomdb.query.execution.plan_cache import PreparedQueries
+    from phantomdb.query.executors.placement import Gathered
     from phantomdb.query.executors.vector.lowering.plans import InputTable
     from phantomdb.query.planning.statistics import PlannerStatistics
 
@@ -105,7 +105,7 @@ class TransactionSource:
         if isinstance(node, plan.FrameScan):
             return _of_frame(node, scaled)
         if isinstance(node, plan.GivenRows):
-            given = cast("RowSet", self._parameters[node.parameter])
+            given = cast("Gathered", self._parameters[node.parameter])
             return given.table([item.stored for item in node.columns], scaled)
         if isinstance(node, plan.VirtualTable):
             return self._virtual(node)

@@ -108,15 +108,22 @@ class Executor(QueryExecutor):
         rows.write_to(program.table, program.reach.fences)
         session, run = self.session, partial(program.run, self, rows, parameters, source)
         changed: int | Sequence[Row] | None = None
-        if is_last and program.key_position is not None and session.engine.store.engine.has_rules:
-            from phantomdb.cluster.fragments.changes import change_in_groups
-
-            changed = change_in_groups(self, program, rows, parameters)
+        if is_last and program.key_position is not None and session.engine.placement.has_shards:
+            changed = self._change_in_groups(program, rows, parameters)
         if changed is None:
             changed = as_statement(session.call_stack, rows, run) if program.reads_between_rows else run()
         result = program.result(changed)
         session.engine.statistics.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
         return result
+
+    def _change_in_groups(
+        self, program: ChangeProgram, rows: RowTransaction, parameters: Sequence[object]
+    ) -> int | None:
+        # EXPLAIN ANALYZE counts the rows of its own query.
+        if program.query is None or self.session.settings.only_executor or self.profiles is not None:
+            return None
+        source = self.prepared.of(program.query, rows.catalog)
+        return self.session.engine.placement.change(program, source, rows, parameters, self.rows_of)
 
     def earlier_rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]:
         """The rows of a query as of the start of the running change."""

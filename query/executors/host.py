@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store
     from phantomdb.query.executors.copies.manager import ColumnCopies
+    from phantomdb.query.executors.placement import Placement
     from phantomdb.query.executors.vector.executor import VectorExecutor
     from phantomdb.query.planning.known_fields import FieldsCache
     from phantomdb.query.planning.statistics import StatisticsCache
@@ -16,6 +17,9 @@ if TYPE_CHECKING:
 class Host(Protocol):
     store: Store
     tables: TableStore
+
+    @property
+    def placement(self) -> Placement: ...
 
     @property
     def statistics(self) -> StatisticsCache: ...

@@ -25,10 +25,10 @@ from phantomdb.query.plans.conditions import conjuncts
 from phantomdb.query.plans.rewrite import outputs, walk
 
 if TYPE_CHECKING:
+    from phantomdb.query.engine import QueryEngine
     from phantomdb.query.execution.sources import Way
     from phantomdb.query.executors.copies.manager import ColumnCopies
     from phantomdb.query.executors.vector.profiles import OperatorProfile, VectorProfile
-    from phantomdb.query.tables.rows import TableStore
 
 _JOIN_NAME = re.compile(r"(?:SubPlan \d+: )*(?:(?:Nested Loop|Hash Join|Join) \((\w+)|(Full) Join)")
 
@@ -292,11 +292,7 @@ class Tree:
         return ExplainedNode("With", {}, [*inputs, self.node(node.input)])
 
 
-def groups_of(tables: TableStore, table: Table) -> str | None:
+def groups_of(engine: QueryEngine, table: Table) -> str | None:
     """The groups that a statement on a sharded table asks; None: the table is not sharded."""
-    if not tables.store.engine.has_rules:
-        return None
-    from phantomdb.cluster.planning.trips import trips_of
-
-    trips = trips_of(tables.store.engine.routing, tables.layouts.of(table))
+    trips = engine.placement.trips(engine.tables.layouts.of(table))
     return None if trips is None else trips.describe()

@@ -1,14 +1,42 @@
-"""What an index method sees of the whole index while it searches the entries of one group: `EntryReader.group`."""
+"""A search of an index whose entries lie in several groups.
+
+GroupSearch is the statement's side. Group is what a method sees of the whole index while it searches the entries of
+one group: `EntryReader.group`.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from msgspec import msgpack
 
+if TYPE_CHECKING:
+    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query.indexes.keys import OrderedKeys
+    from phantomdb.query.indexes.method import Part, Ranking, Search
+
 T = TypeVar("T")
 Counts = dict[bytes, tuple[int, ...]]  # by names that the method chooses
+
+
+class GroupSearch(Protocol):
+    """scan() and ranked() of a method, for an index that may be sharded at the reader's snapshot. All calls must have
+    the same conditions, with any values.
+
+    If it is made with `row_keys`, the last search of each call is none of the method. It has the first values of the
+    keys of all rows that the caller wants, and the groups without such rows are only asked to count."""
+
+    def scan(
+        self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], searches: Sequence[Search]
+    ) -> Iterable[bytes] | None: ...
+
+    def ranked(
+        self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], order: Search, searches: Sequence[Search]
+    ) -> Ranking: ...
+
+    def counts(self, reader: EntryReader, keys: OrderedKeys, order: Search) -> Counts | None:
+        """The sums of what the method's count() notes in the groups; None: the caller has to count by itself."""
 
 
 class CommonEntries:

@@ -29,8 +29,8 @@ from phantomdb.query.tables.as_of import begin_at, past_timestamp
 from phantomdb.query.values import BIGINT, DOUBLE, TEXT
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.searches.asking import InGroups
     from phantomdb.query.execution.session_state import SessionState
+    from phantomdb.query.indexes.groups import GroupSearch
     from phantomdb.query.library._ext.search.bm25 import ScoredTerm
     from phantomdb.query.tables.rows import RowTransaction
 
@@ -52,11 +52,7 @@ class _Scorer:
         self._parts = METHOD.parts(index, table)
         self._reader, self._keys = EntryReader(core), METHOD.keys(index)
         self._field = self._parts.field(self._reader, self._keys, number, name)
-        self._groups: InGroups | None = None
-        if table.spread_by:
-            from phantomdb.cluster.searches import asking
-
-            self._groups = asking.InGroups(METHOD, index, table)
+        self._groups: GroupSearch | None = session.engine.placement.search(METHOD, index, table)
         self._order = Condition(number, name, (plan.Literal(TEXT, None),), plan.Literal(DOUBLE, None))
         self._counted: dict[bytes, ScoredTerm] = {}  # by the groups
         self._last: tuple[str | None, dict[bytes, ScoredTerm]] = None, {}  # a query, and its terms

@@ -426,12 +426,9 @@ def sample_of(
     """(approximate number of rows, a sample of them with the stored columns `numbers`), as of now or as `core` sees
     them, in some milliseconds. The same rows give the same sample. A table of up to SAMPLED_ROWS rows and
     `most_bytes` is returned whole, in the order of its keys."""
+    if (found := tables.sample_in_groups(table, numbers, core)) is not None:
+        return found
     engine = tables.store.engine
-    if engine.has_rules:
-        from phantomdb.cluster.fragments.samples import sample_in_groups
-
-        if (found := sample_in_groups(engine, table, numbers, core)) is not None:
-            return found
     try:
         return sample_by_reading(engine, tables.layouts.of(table), numbers, core, COUNTED_ROWS, most_bytes=most_bytes)
     except CorruptionError:

@@ -363,8 +363,8 @@ class FrameScan(VirtualTable, frozen=True):
 
 
 class GivenRows(VirtualTable, frozen=True):
-    """Rows that another node has computed. The value of the parameter number `parameter` has them, as a RowSet
-    (cluster/fragments/row_sets.py). `row_count` is about their number."""
+    """Rows that another node has computed. The value of the parameter number `parameter` has them, as Gathered
+    (query/executors/placement.py). `row_count` is about their number."""
 
     parameter: int
     row_count: int

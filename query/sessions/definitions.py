@@ -180,7 +180,7 @@ def _define_with_work(session: SessionState, rows: RowTransaction, change: Chang
         for table in tables | row_work.sharded_parents(rows, change.catalog, unguarded):
             cover_validated(rows.space, *id_range(table))
     own = {item.id for item in session.temporary.inside(change.catalog)}
-    groups = session.engine.group_work()
+    groups = session.engine.placement.group_work()
     is_atomic = session.defines_exclusively  # a build after the commit may fail when all else stands
     change, later = row_work.put_off_builds(rows, change, rows.catalog.objects if is_atomic else own, groups)
     for item in change.work:

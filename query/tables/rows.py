@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Container, Iterable, Iterator,
 from functools import partial
 from itertools import chain
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from msgspec import Struct
 from msgspec.structs import astuple
@@ -137,6 +137,12 @@ def _use_large_values(store: Store) -> bool:
     return store.format >= FORMAT_OF_LARGE_VALUES  # the owner of an attached store may refuse
 
 
+class Sampler(Protocol):
+    def __call__(
+        self, table: Table, numbers: Sequence[int], core: TransactionCore | None, /
+    ) -> tuple[float, list[tuple[Any, ...]]] | None: ...
+
+
 class TableStore:
     """The state that all transactions of a database share about its tables. All threads may use it."""
 
@@ -146,6 +152,7 @@ class TableStore:
         self.sequences = SequenceStore(store)
         self.layouts = LayoutCache(partial(_use_large_values, store))
         self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, self.layouts)
+        self.sample_in_groups: Sampler = lambda _table, _numbers, _core: None  # the engine sets its Placement's
         self.moving = threading.Lock()  # of the thread that copies a table into the groups
 
     def rows(self, transaction: KeyTransaction) -> RowTransaction:

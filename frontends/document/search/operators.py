@@ -81,7 +81,8 @@ class Search:
         index = search_index(table.table, SEARCH, self._name)[0]
 
         def lists_of(reader: EntryReader) -> TextLists:
-            return TextLists(reader, table.layout.index(index.id), table.table, documents.has_policies)
+            layout, search = table.layout.index(index.id), documents.engine.placement.search
+            return TextLists(reader, layout, table.table, documents.has_policies, search)
 
         with closing(
             documents.entry_reader(index)

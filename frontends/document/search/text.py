@@ -23,7 +23,7 @@ from phantomdb.query.library.indexes.text.selections import AllOf, AnyOf, Word
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.filters.compiler import Filter
-    from phantomdb.frontends.document.storage.tables import DocumentTable
+    from phantomdb.frontends.document.storage.documents import Documents
     from phantomdb.frontends.document.values import Document
     from phantomdb.query._ext.rows.index_search import EntryReader
     from phantomdb.query.catalog.objects import Index
@@ -34,13 +34,12 @@ _KEY_VALUES = (int, Int64, str, bool, ObjectId, UUID)  # which are stored as the
 class TextSearch:
     """One search for the $text of a filter."""
 
-    def __init__(
-        self, reader: EntryReader, table: DocumentTable, index: Index, filter_: Filter, has_policies: bool
-    ) -> None:
+    def __init__(self, reader: EntryReader, documents: Documents, index: Index, filter_: Filter) -> None:
         assert filter_.text is not None
         if not has_all(index, [], filter_.conjuncts):
             raise ExpressionError(291, "the text index is partial: add its partialFilterExpression to the filter")
-        self._lists = TextLists(reader, table.layout.index(index.id), table.table, has_policies)
+        table, search = documents.table, documents.engine.placement.search
+        self._lists = TextLists(reader, table.layout.index(index.id), table.table, documents.has_policies, search)
         self._query = query = filter_.text
         self._mapping = mapping = self._lists.mapping
         rules, _, language = mapping.default.analyzer.partition(".")

@@ -12,7 +12,6 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from phantomdb.cluster.searches.asking import InGroups
 from phantomdb.frontends.document.commands.arguments import flag, integer
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter, compile_filter
@@ -81,7 +80,7 @@ class VectorSearch:
             else:
                 value = Halfvec.values.of_reals(query) if part.type.name == Halfvec.name else query
                 order = Search(Condition(0, operator, (plan.Literal(part.type, None),), part.expression), [value])
-                searcher = InGroups(method, index, table) if table.spread_by else method
+                searcher = documents.engine.placement.search(method, index, table) or method
                 ranking = searcher.ranked(reader, documents.table.layout.index(index.id).keys, parts, order, ())
                 found = documents.read_ranked(ranking.rows, self._filter, None)
             best = self._best(found, operator)

@@ -267,7 +267,7 @@ class Documents:
 
         index = text_index(self.table.table)
         with closing(self.entry_reader(index)) as reader:
-            yield TextSearch(reader, self.table, index, filter_, self.has_policies)
+            yield TextSearch(reader, self, index, filter_)
 
     def _by_text(self, filter_: Filter, among: Container[bytes] | None) -> Iterator[Match]:
         """The matches of a filter with $text, the best first. Those of other clauses of an $or have the score 0."""

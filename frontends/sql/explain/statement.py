@@ -167,7 +167,7 @@ def _statement(
 ) -> tuple[ExplainedNode, bool]:
     """Returns (what is shown, whether the row executor runs it)."""
     catalog, engine = sql.session.catalog, sql.session.engine
-    tree = Tree(catalog, engine.statistics, is_verbose, engine.existing("copies"), partial(groups_of, engine.tables))
+    tree = Tree(catalog, engine.statistics, is_verbose, engine.existing("copies"), partial(groups_of, engine))
     statement = sql.session.executor.as_it_runs(statement)
     if isinstance(statement, plan.Query):
         return _query(sql, statement, values, tree, profiles)

@@ -19,7 +19,6 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 import pyarrow as pa
 
-from phantomdb.cluster.fragments.parts import groups_with_parts
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.protocol import flight_sql
@@ -131,12 +130,12 @@ def _parts(session: Session, query: plan.Query, asked: int, most: int) -> list[i
     """The hash slots of each part: those of a group, or of several if fewer parts are asked for. A query that reads few
     rows has parts only on request."""
     engine, catalog = session.engine, session.catalog
-    if not engine.store.engine.has_rules:
+    if not engine.placement.has_shards:
         return []
     prepared = PreparedQuery(engine, query, catalog)
     if not asked and prepared.row_plan() is not None:
         return []
-    groups = list(groups_with_parts(prepared.query, catalog, engine).values())
+    groups = engine.placement.parts(prepared.query, catalog)
     count = min(len(groups), asked or most, most)
     return [sum(groups[first::count]) for first in range(count)] if count > 1 else []
 

@@ -72,7 +72,6 @@ from phantomdb.query.values import BYTES, Kind
 from phantomdb.query.values.ordering import any_key, compared_by, equated_by
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.planning.trips import Trips
     from phantomdb.core._ext.storage.engine import Engine
 
 MOST_KEYS = 1000  # that a subquery is expected to give, for a branch of an OR to read by
@@ -297,11 +296,7 @@ class _Scan:
                         for number, down, first in wanted.order
                     ]
                 )
-        self.trips: Trips | None = None
-        if preparer.counts_trips and (engine := preparer.engine.store.engine).has_rules:
-            from phantomdb.cluster.planning.trips import trips_of
-
-            self.trips = trips_of(engine.routing, self.layout)
+        self.trips = preparer.engine.placement.trips(self.layout) if preparer.counts_trips else None
         accesses = candidates(
             self.table,
             node,
@@ -640,7 +635,7 @@ class _Scan:
         if access.searched:
             from phantomdb.query.executors.rows.searches import search_read
 
-            return search_read(assembly, layout, self.node, access, rows(), tests, base)
+            return search_read(assembly, self.preparer.engine.placement, layout, self.node, access, rows(), tests, base)
         index = None if access.index is None else layout.index(access.index.id)
         keys = layout.keys if index is None else index.keys
         if index is not None and len(access.equal) > len(keys.types):  # tenants.py

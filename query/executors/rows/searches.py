@@ -19,11 +19,18 @@ from phantomdb.query.planning.access import candidates, search_candidates
 from phantomdb.query.planning.variants import deciding_parameters
 
 if TYPE_CHECKING:
+<<<<<<< HEAD
     from phantomdb.cluster.planning.trips import Trips
     from phantomdb.cluster.searches.asking import InGroups
     from phantomdb.query._ext.rows.row_operators import Operator
     from phantomdb.query._ext.rows.row_reader import RowReader
     from phantomdb.query._ext.values.row_expressions import RowExpression
+=======
+    from phantomdb.query._ext.rows.row_expressions import RowExpression
+    from phantomdb.query._ext.rows.row_operators import Operator
+    from phantomdb.query._ext.rows.row_reader import RowReader
+    from phantomdb.query.executors.placement import Placement, Trips
+>>>>>>> b00a96530 (Let statements reach shards through one interface, Placement)
     from phantomdb.query.executors.rows.parts import Assembly, Preparer
     from phantomdb.query.indexes.access import Access
     from phantomdb.query.plans import plan
@@ -34,6 +41,7 @@ if TYPE_CHECKING:
 
 def search_read(
     assembly: Assembly,
+    placement: Placement,
     layout: TableLayout,
     scan: plan.Scan,
     access: Access,
@@ -42,7 +50,7 @@ def search_read(
     base: int,
 ) -> SearchRead:
     """Puts the rows of an access with searched conditions at `base` of the frame, if all `tests` are true."""
-    return SearchRead(rows, _searcher(assembly, layout, scan, access), tests, base)
+    return SearchRead(rows, _searcher(assembly, placement, layout, scan, access), tests, base)
 
 
 def ranked_scan(
@@ -63,11 +71,9 @@ def ranked_scan(
         raise NotForRows
     access = min(accesses, key=lambda access: access.cost)
     details: dict[str, Detail] = {}
-    if engine.has_rules:
-        from phantomdb.cluster.planning.trips import trips_of
-
-        if (trips := trips_of(engine.routing, layout)) is not None:
-            details["Groups"] = groups_searched(trips, layout, node, access)
+    placement = preparer.engine.placement
+    if (trips := placement.trips(layout)) is not None:
+        details["Groups"] = groups_searched(trips, layout, node, access)
     preparer.deciding |= deciding_parameters(table, node, conditions, statistics)
     method, columns = _method(layout, access), [item.column for item in stored]
     details["Access"] = access.describe(table) + (", approximate" if method.is_approximate else "")
@@ -79,8 +85,10 @@ def ranked_scan(
         base, key_slot = assembly.block(columns, len(for_expiry)), assembly.block([sort_key.column])
         rows = layout.reader(engine, [*(item.source for item in stored), *for_expiry])
         tests = [*assembly.is_alive(layout, base + len(columns)), *assembly.expressions(access.rest)]
-        search = _searcher(assembly, layout, node, access)
-        unranked = _searcher(assembly, layout, node, replace(access, ranked=None)) if access.searched else None
+        search = _searcher(assembly, placement, layout, node, access)
+        unranked = (
+            _searcher(assembly, placement, layout, node, replace(access, ranked=None)) if access.searched else None
+        )
         worst = assembly.slots[by.worst.id]
         return RankedRead(rows, search, unranked, tests, base, key_slot, worst, method.ranks_exactly)
 
@@ -163,18 +171,18 @@ def _tenant(layout: TableLayout, scan: plan.Scan, access: Access) -> list[plan.E
     return searched_tenant(layout, scan, access)
 
 
-def _searcher(assembly: Assembly, layout: TableLayout, scan: plan.Scan, access: Access) -> Searcher:
+def _searcher(
+    assembly: Assembly, placement: Placement, layout: TableLayout, scan: plan.Scan, access: Access
+) -> Searcher:
     assert access.index is not None
     calls = access.searched if access.ranked is None else (access.ranked, *access.searched)
     method = _method(layout, access)
-    searching: IndexMethod | InGroups = method
     arguments = [(call, assembly.expressions(call.arguments)) for call in calls]
-    if layout.table.spread_by and method.searches_in_groups:
-        from phantomdb.cluster.searches import asking
-
-        if tenant := _tenant(layout, scan, access):
-            arguments.append((calls[0], assembly.expressions(tenant)))
-        searching = asking.InGroups(method, access.index, layout.table, layout.keys if tenant else None)
+    tenant = _tenant(layout, scan, access) if layout.table.spread_by and method.searches_in_groups else []
+    in_groups = placement.search(method, access.index, layout.table, layout.keys if tenant else None)
+    if in_groups is not None and tenant:
+        arguments.append((calls[0], assembly.expressions(tenant)))
+    searching = method if in_groups is None else in_groups
     return Searcher(
         searching.scan if access.ranked is None else searching.ranked,
         layout.index(access.index.id).keys,

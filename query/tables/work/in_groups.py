@@ -38,7 +38,7 @@ class Built(NamedTuple):
 
 
 class GroupWork(Protocol):
-    """cluster/fragments/definitions.py provides it, since this package knows no executor."""
+    """Placement.group_work() provides it, since this package knows no executor."""
 
     def select(
         self, rows: RowTransaction, tables: Sequence[Table], node: plan.Node, columns: Sequence[plan.Column]

@@ -17,22 +17,38 @@ from phantomdb.query.plans import plan
 from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.searches.asking import InGroups
     from phantomdb.query._ext.rows.index_search import EntryReader
+<<<<<<< HEAD:query/library/indexes/text/paths.py
     from phantomdb.query.catalog.objects import Table
     from phantomdb.query.indexes.layout import IndexLayout
     from phantomdb.query.library._ext.search.bm25 import ScoredTerm
     from phantomdb.query.library.indexes.text.search import Field
+=======
+    from phantomdb.query._ext.search.bm25 import ScoredTerm
+    from phantomdb.query.catalog.objects import Index, Table
+    from phantomdb.query.indexes.groups import GroupSearch
+    from phantomdb.query.indexes.layout import IndexLayout
+    from phantomdb.query.indexes.method import IndexMethod
+    from phantomdb.query.indexes.text.search import Field
+>>>>>>> b00a96530 (Let statements reach shards through one interface, Placement):query/indexes/text/paths.py
 
 
 class TextLists:
     """The lists of an index, as one search sees them. Each group of a sharded collection searches its own.
-    `has_policies`: some rows may be hidden from the reader, so they must not count for scores."""
+    `has_policies`: some rows may be hidden from the reader, so they must not count for scores. `search`: that of the
+    Placement."""
 
-    def __init__(self, reader: EntryReader, layout: IndexLayout, table: Table, has_policies: bool) -> None:
+    def __init__(
+        self,
+        reader: EntryReader,
+        layout: IndexLayout,
+        table: Table,
+        has_policies: bool,
+        search: Callable[[IndexMethod, Index, Table], GroupSearch | None],
+    ) -> None:
         self._score = score = bm25.ROW_SCORE if has_policies else bm25.SCORE
         self._reader, self._keys, index = reader, layout.keys, layout.index
-        self._groups: InGroups | None = None
+        self._groups: GroupSearch | None = None
         self._field: Callable[[str], Field]
         if index.structure == bm25.STRUCTURE:
             parts = bm25.METHOD.parts(index, table)
@@ -44,10 +60,7 @@ class TextLists:
             self.mapping = TextMapping(field, dict.fromkeys(names, field))
             return
         self.mapping, self._field = mapping_of(index), fields_of(reader, layout.keys, score)
-        if table.spread_by:
-            from phantomdb.cluster.searches import asking
-
-            self._groups = asking.InGroups(METHOD, index, table)
+        self._groups = search(METHOD, index, table)
 
     def paths(self) -> list[str]:
         """Returns the paths that may have texts. For a dynamic mapping it reads one entry of each."""

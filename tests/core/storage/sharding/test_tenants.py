@@ -17,7 +17,6 @@ import pytest
 from graphql import get_introspection_query
 
 import phantomdb
-from phantomdb.cluster.planning.confinement import present
 from phantomdb.core.errors import GroupUnavailable, PhantomError, RetryableConflict
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES
@@ -26,6 +25,7 @@ from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, DuplicateKey, ShardKeyNotFound
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.errors import ForeignKeyViolation, QueryError, UniqueViolation
+from phantomdb.query.execution.plan_cache import present
 from phantomdb.query.sessions.session import Session
 from phantomdb.query.tables.agreement import check_tables
 from phantomdb.query.tables.changes import watch_rows
