@@ -21,14 +21,8 @@ from phantomdb.cluster.planning.equalities import (
     hashed_columns,
     with_carried_values,
 )
-<<<<<<< HEAD
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
-from phantomdb.query.catalog.keys import CATALOG_PREFIX, VERSION_KEY
-=======
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.query._ext.rows.row_expressions import EvaluationContext
->>>>>>> b00a96530 (Let statements reach shards through one interface, Placement)
+from phantomdb.query._ext.values.row_expressions import EvaluationContext
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import QueryError
 from phantomdb.query.plans import plan

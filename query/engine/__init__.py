@@ -24,11 +24,7 @@ from phantomdb.query.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Ta
 from phantomdb.query.catalog.upkeep import needs_upkeep
 from phantomdb.query.context import StatementContext
 from phantomdb.query.errors import UndefinedTable, WrongObjectType
-<<<<<<< HEAD
-=======
 from phantomdb.query.executors.placement import Placement
-from phantomdb.query.memory import account
->>>>>>> b00a96530 (Let statements reach shards through one interface, Placement)
 from phantomdb.query.support.budgets import current_budget
 from phantomdb.query.tables.rows import TableStore
 

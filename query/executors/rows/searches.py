@@ -19,18 +19,10 @@ from phantomdb.query.planning.access import candidates, search_candidates
 from phantomdb.query.planning.variants import deciding_parameters
 
 if TYPE_CHECKING:
-<<<<<<< HEAD
-    from phantomdb.cluster.planning.trips import Trips
-    from phantomdb.cluster.searches.asking import InGroups
     from phantomdb.query._ext.rows.row_operators import Operator
     from phantomdb.query._ext.rows.row_reader import RowReader
     from phantomdb.query._ext.values.row_expressions import RowExpression
-=======
-    from phantomdb.query._ext.rows.row_expressions import RowExpression
-    from phantomdb.query._ext.rows.row_operators import Operator
-    from phantomdb.query._ext.rows.row_reader import RowReader
     from phantomdb.query.executors.placement import Placement, Trips
->>>>>>> b00a96530 (Let statements reach shards through one interface, Placement)
     from phantomdb.query.executors.rows.parts import Assembly, Preparer
     from phantomdb.query.indexes.access import Access
     from phantomdb.query.plans import plan

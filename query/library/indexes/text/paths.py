@@ -18,19 +18,12 @@ from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
     from phantomdb.query._ext.rows.index_search import EntryReader
-<<<<<<< HEAD:query/library/indexes/text/paths.py
-    from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.indexes.layout import IndexLayout
-    from phantomdb.query.library._ext.search.bm25 import ScoredTerm
-    from phantomdb.query.library.indexes.text.search import Field
-=======
-    from phantomdb.query._ext.search.bm25 import ScoredTerm
     from phantomdb.query.catalog.objects import Index, Table
     from phantomdb.query.indexes.groups import GroupSearch
     from phantomdb.query.indexes.layout import IndexLayout
     from phantomdb.query.indexes.method import IndexMethod
-    from phantomdb.query.indexes.text.search import Field
->>>>>>> b00a96530 (Let statements reach shards through one interface, Placement):query/indexes/text/paths.py
+    from phantomdb.query.library._ext.search.bm25 import ScoredTerm
+    from phantomdb.query.library.indexes.text.search import Field
 
 
 class TextLists:
