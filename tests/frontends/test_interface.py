@@ -12,14 +12,6 @@ from phantomdb.errors import FeatureNotSupported
 from phantomdb.plugin import service
 from tests.support.paths import ROOT
 
-# db.sql(), db.graphql() and db.collection() are a program's way to name a frontend.
-METHODS_OF_PROGRAMS = {
-    "phantomdb/embedded/database.py",
-    "phantomdb/embedded/methods.py",
-    "phantomdb/embedded/sessions.py",
-    "phantomdb/embedded/thread_sessions.py",
-}
-
 
 def sources(folder: str) -> list[Path]:
     return [path for path in (ROOT / folder).rglob("*.p*") if path.suffix in {".py", ".pyi", ".pyx", ".pxd"}]
@@ -34,12 +26,12 @@ def test_the_reference_has_each_published_name() -> None:
 
 @pytest.mark.slow
 def test_the_core_names_no_frontend() -> None:
-    named = re.compile(r"""frontend\(["']|["']phantomdb\.frontends\.\w""")
-    assert {
+    named = re.compile(r"""frontend\(["']|phantomdb\.frontends\.\w""")
+    assert not {
         path.relative_to(ROOT).as_posix()
         for path in sources("core") + sources("query")
         if named.search(path.read_text("utf-8"))
-    } <= METHODS_OF_PROGRAMS
+    }
 
 
 def test_an_installed_package_provides_a_service(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
