@@ -3,7 +3,7 @@ values share one plan.
 
     { itemById(id: 4711) { name } }        ->        query ($0: Int!) { itemById(id: $0) { name } }        {"0": 4711}
 
-_ext/text/graphql_text.pyx finds the constants. A constant stays in the text if its value may decide about the plan or
+_ext/graphql_text.pyx finds the constants. A constant stays in the text if its value may decide about the plan or
 the cost. Which constants become variables, and of which types, is decided once for each shape of document.
 """
 

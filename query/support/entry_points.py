@@ -36,7 +36,9 @@ def load(group: str, name: str, make: Callable[[Any], object] = lambda loaded: l
                 raise _broken(name, module.partition(".")[0], error) from error
         else:
             return make(getattr(loaded, attribute) if attribute else loaded)
-    for entry in _of_other_packages(group, name=name):
+    for entry in _of_other_packages(group):
+        if entry.name != name:
+            continue
         try:
             return make(entry.load())
         except Exception as error:
@@ -53,12 +55,12 @@ def _exists(module: str) -> bool:
         return False
 
 
-def _of_other_packages(group: str, **selection: str) -> list[EntryPoint]:
+def _of_other_packages(group: str) -> list[EntryPoint]:
     """Without those that repeat a bundled one: metadata outlives a folder that is deleted."""
     from importlib import metadata
 
     bundled = BUNDLED.get(group, {})
-    return [one for one in metadata.entry_points(group=group, **selection) if bundled.get(one.name) != one.value]
+    return [one for one in metadata.entry_points(group=group) if bundled.get(one.name) != one.value]
 
 
 def _broken(name: str, package: str, error: Exception) -> FeatureNotSupported:

@@ -9,7 +9,7 @@ Our parser, unlike PostgreSQL's server, takes a parameter after the name of a ty
 its digits; where that type matters, it stands in the text, by which plans are cached. The sign keeps the cast from
 naming a column or declaring its modifiers.
 
-_ext/text/sql_text.pyx finds the constants, and ../liftable.py decides once for each shape which may be lifted.
+../_ext/sql_text.pyx finds the constants, and ../liftable.py decides once for each shape which may be lifted.
 A plain one is lifted once it has had a second value. A nested one is often an option with few values, such as a unit or
 a period, each of which is worth its own plan; so those are lifted only when they keep changing.
 """

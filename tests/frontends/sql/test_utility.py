@@ -467,6 +467,6 @@ def test_an_installed_frontend_is_found(monkeypatch: pytest.MonkeyPatch) -> None
 
     monkeypatch.setattr(
         "importlib.metadata.entry_points",
-        lambda **given: [Entry] if given == {"group": "phantomdb.frontends", "name": "other"} else [],
+        lambda **given: [Entry] if given == {"group": "phantomdb.frontends"} else [],
     )
     assert frontend.__wrapped__("other") == "installed"
