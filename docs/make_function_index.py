@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 QUERY = Path(__file__).resolve().parent.parent / "query"
 INDEX, LIBRARY_INDEX = QUERY / "functions" / "index.py", QUERY / "library" / "function_index.py"
 SQL, SQL_PACKAGE = QUERY.parent / "frontends" / "sql" / "functions", "phantomdb.frontends.sql.functions."
-FOLDERS = ("functions", "system_functions", "basic_types", "indexes", "library")
+FOLDERS = ("functions", "basic_types", "indexes", "library")
+MODULES = ("access.domain_checks", "sessions.functions")  # of rooms that have other work, too
 HEAD = '''"""Which module defines which functions, so that a statement loads only the modules that it needs.
 
 Made by `python docs/make_function_index.py`. Modules are named from phantomdb.query. FOR_OWN_TYPES has the overloads
@@ -66,6 +67,8 @@ def definitions() -> dict[str, list[Overload]]:
     for folder in FOLDERS:
         for path in sorted((QUERY / folder).rglob("[a-z]*.py")):
             import_module(".".join(("phantomdb.query", *path.relative_to(QUERY).with_suffix("").parts)))
+    for module in MODULES:
+        import_module(f"phantomdb.query.{module}")
     for path in sorted(SQL.glob("[a-z]*.py")):
         import_module(SQL_PACKAGE + path.stem)
     return found

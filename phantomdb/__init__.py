@@ -125,6 +125,7 @@ _BUNDLED["phantomdb.services"] = {
     "inlined functions": "phantomdb.frontends.sql.routines.plans:functions_inlined",
     "virtual tables": "phantomdb.frontends.sql.system.service:SystemRows",
     "functions": "phantomdb.frontends.sql.functions.index:NAMES",
+    "types": "phantomdb.frontends.sql.name_types:TYPES",
     "files": "phantomdb.files.service",
 }
 

@@ -8,6 +8,7 @@ writers.py     the same for a writer's collections and temporary objects
 owners.py      the owners of new objects, and OWNER TO
 passwords.py   the verifiers of passwords
 usages.py      the grants on types and languages
+domain_checks.py the function that tests a value against its domains, and the right to them
 revocations.py refuses a REVOKE that would not hold
 roles.py, grants.py   CREATE ROLE, GRANT and the like, as functions of the catalog
 

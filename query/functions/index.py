@@ -9,6 +9,9 @@ service "functions" adds overloads.
 from __future__ import annotations
 
 NAMES: dict[str, set[str]] = {
+    "access.domain_checks": {
+        "within domains",
+    },
     "basic_types.cstring": {
         "bittypmodin",
         "bittypmodout",
@@ -511,15 +514,7 @@ NAMES: dict[str, set[str]] = {
         "rank",
         "row_number",
     },
-    "system_functions.consumers": {
-        "pg_acknowledge",
-        "pg_create_consumer",
-        "pg_drop_consumer",
-    },
-    "system_functions.domains": {
-        "within domains",
-    },
-    "system_functions.system": {
+    "sessions.functions": {
         "current_catalog",
         "current_database",
         "current_query",

@@ -48,6 +48,11 @@ NAMES: dict[str, set[str]] = {
         "||",
         "~~",
     },
+    "library.functions.consumers": {
+        "pg_acknowledge",
+        "pg_create_consumer",
+        "pg_drop_consumer",
+    },
     "library.functions.fuzzystrmatch": {
         "difference",
         "levenshtein",

@@ -12,8 +12,6 @@ MODULES = {
     "basic_types.polymorphic": """anyelement anynonarray anyenum anyarray anyrange anymultirange anycompatible
         anycompatiblenonarray anycompatiblearray anycompatiblerange anycompatiblemultirange""",
     "basic_types.containers": "record int2vector oidvector",
-    "basic_types.object_names": """regproc regprocedure regclass regtype regnamespace regrole regoper
-        regoperator regcollation""",
 }
 
 # PostgreSQL's own types that take modifiers, and how many at most.
@@ -21,7 +19,10 @@ WITH_MODIFIERS = dict.fromkeys("bpchar varchar time timetz timestamp timestamptz
 WITH_MODIFIERS |= {"interval": 2, "numeric": 2}
 
 # The types of columns that are declared as regclass and its like, and what they are declared as.
-STORED_NAMES = {f"stored {name}": name for name in MODULES["basic_types.object_names"].split()}
+STORED_NAMES = {
+    f"stored {name}": name
+    for name in "regproc regprocedure regclass regtype regnamespace regrole regoper regoperator regcollation".split()
+}
 # The members of a family that take fewer values than the others: see DataType.narrow().
 NARROW = ("name", "char", "oid")
 
@@ -32,8 +33,6 @@ UNLISTED = {
     "row": ("basic_types.containers", "Record"),
     "enum": ("basic_types.enumerations", "Enumerated"),
     "json as jsonb": ("basic_types.json", "JsonAsJsonb"),
-    "typeof": ("basic_types.object_names", "TypeName"),
-    **dict.fromkeys(STORED_NAMES, ("basic_types.object_names", "StoredName")),
 }
 
 # The data types that have the values and operations of a primitive one, and differ in what clients are told, in their

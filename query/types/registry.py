@@ -7,14 +7,15 @@ Another package calls register() before it opens a database, or in a module that
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import cache
+from collections.abc import Callable, Mapping
+from functools import cache, partial
 from importlib import import_module
 from types import ModuleType
 from typing import NoReturn, TypeVar
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.query.errors import UndefinedObject
+from phantomdb.query.support import entry_points
 from phantomdb.query.support.library_contents import declared
 from phantomdb.query.types import DataType, Type, index
 
@@ -36,12 +37,12 @@ def register(definition: D) -> D:
     """Adds a data type; use it as a decorator of the class. Raises InvalidArgument if a name or an oid is taken."""
     names = (definition.name, *definition.other_names)
     oids = [oid for oid in (definition.oid, definition.array_oid) if oid]
-    is_built_in = definition.__module__.startswith("phantomdb.query.")
+    is_built_in = definition.__module__.startswith("phantomdb.")
     if not is_built_in:
         all_types()
     holders = {name: _BY_NAME.get(name) for name in names} | {f"oid {oid}": _BY_OID.get(oid) for oid in oids}
     taken = [what for what, holder in holders.items() if holder is not None and _origin(holder) != _origin(definition)]
-    taken += [name for name in names if name in UNLISTED]
+    taken += [name for name in names if name in UNLISTED or (not is_built_in and name in _provided())]
     if taken:
         raise InvalidArgument(f"cannot register the type {definition.name}: another type has {taken[0]}")
     _BY_NAME.update(dict.fromkeys(names, definition))
@@ -64,6 +65,12 @@ def _load(module: str) -> ModuleType:
 
 
 @cache
+def _provided() -> Mapping[str, Definition]:
+    """The data types of the service "types", by name. Loading it registers those that pg_type lists."""
+    return entry_points.load("phantomdb.services", "types") or {}
+
+
+@cache
 def load_installed() -> None:
     """Imports the modules that other packages name as entry points. One that fails is logged, and its types are
     missing."""
@@ -81,13 +88,14 @@ def named(name: str) -> Definition | None:
     """Returns the data type that has this name, or None."""
     if name in _MODULE_OF:
         _load(_MODULE_OF[name])  # also if the name is known: another thread may be half through the module
-    elif name not in _BY_NAME:
+    elif name not in _BY_NAME and name not in _provided():
         load_installed()
     return _BY_NAME.get(name)
 
 
 def names() -> list[str]:
-    """Returns the names of all data types, without loading any."""
+    """Returns the names of all data types, without loading those of this layer."""
+    _provided()
     return [*_MODULE_OF, *[name for name in _BY_NAME if name not in _MODULE_OF]]
 
 
@@ -96,12 +104,16 @@ def count_from_outside() -> int:
     return len(_FROM_OUTSIDE)
 
 
+_LOADERS: list[Callable[[], object]] = [partial(_load, module) for module in MODULES]
+_LOADERS.insert(len(index.MODULES), _provided)  # before the library, which takes longer to load
+
+
 def _search(look: Callable[[], Definition | None]) -> Definition | None:
     """Loads one module after the other until `look` finds a data type."""
-    for module in MODULES:
+    for load in _LOADERS:
         if (found := look()) is not None:
             return found
-        _load(module)
+        load()
     return look()
 
 
@@ -118,15 +130,15 @@ def of_class(class_: type) -> Definition | None:
 
 def all_types() -> list[Definition]:
     """Returns every data type, in the order of their oids."""
-    for module in MODULES:
-        _load(module)
+    for load in _LOADERS:
+        load()
     return sorted(set(_BY_NAME.values()), key=lambda definition: definition.oid)
 
 
 def data_type_of(type_: Type) -> DataType:
     """Returns the behaviour of a type. `Type.data_type` remembers the result."""
     if type_.name not in UNLISTED:
-        return (named(type_.name) or _Unregistered)(type_)
+        return (named(type_.name) or _provided().get(type_.name, _Unregistered))(type_)
     module, class_name = UNLISTED[type_.name]
     definition: Definition = getattr(_load(module), class_name)
     return definition(type_)

@@ -173,7 +173,7 @@ MACADDR = Type(Kind.TEXT, name="macaddr")
 REGCLASS = Type(Kind.TEXT, name="regclass")  # the name of a relation, which converts to and from its oid
 REGTYPE = Type(Kind.TEXT, name="regtype")
 REGPROC = Type(Kind.TEXT, name="regproc")
-# The types that name objects of the catalog. The function of the same name converts: functions/object_names.py.
+# The types that name objects of the catalog. The function of the same name converts, in the SQL frontend.
 OBJECT_NAMES = tuple(
     "regclass regtype regproc regprocedure regnamespace regrole regoper regoperator regcollation".split()
 )

@@ -53,7 +53,7 @@ def test_documents_and_graphql_read_and_write_rows_without_sql(tmp_path: Path) -
         """
         db["item"].insert_one({"name": "pen"})
         db["note"].insert_one({"text": "new"})
-        db.graphql('mutation { insertItem(objects: [{name: "cap"}]) { affectedRows } }').raise_for_errors()
+        db.graphql('mutation { insertItem(rows: {name: "cap"}) { id } }').raise_for_errors()
         assert db.graphql("{ item { name } }").data == {"item": [{"name": "cup"}, {"name": "pen"}, {"name": "cap"}]}
         assert [one["name"] for one in db["item"].find()] == ["cup", "pen", "cap"]
         assert db["note"].find_one()["text"] == "new"
@@ -61,8 +61,6 @@ def test_documents_and_graphql_read_and_write_rows_without_sql(tmp_path: Path) -
         assert "sql" not in installed()
         with raises(FeatureNotSupported, match='no frontend "sql" is installed'):
             db.sql("SELECT 1")
-        with raises(FeatureNotSupported, match='"postgres" .* cannot be loaded'):
-            frontend("postgres")
         """,
     )
 

@@ -25,7 +25,9 @@ DEFINING = (
     "query/library/functions/",
     "query/library/types/",
     "query/types/",
-    "query/system_functions/",
+    "query/access/domain_checks.py",
+    "query/sessions/functions.py",
+    "frontends/sql/name_types.py",
     "frontends/sql/functions/",
 )
 # They write a call as SQL, which spells some functions in ways of their own.

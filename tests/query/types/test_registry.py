@@ -8,6 +8,7 @@ import sys
 import pytest
 
 from phantomdb.query.types import registry
+from phantomdb.query.types.index import STORED_NAMES
 from phantomdb.query.types.registry import MODULES
 
 pytestmark = pytest.mark.slow
@@ -21,7 +22,7 @@ def run(program: str) -> str:
 
 def test_the_index_names_exactly_the_built_in_types() -> None:
     built_in = {each.name for each in registry.all_types() if each.__module__.startswith("phantomdb.")}
-    assert built_in == {name for names in MODULES.values() for name in names.split()}
+    assert built_in == {name for names in MODULES.values() for name in names.split()} | {*STORED_NAMES.values()}
 
 
 def test_a_statement_loads_only_the_types_that_it_names() -> None:

@@ -136,3 +136,10 @@ class Regoperator(_ObjectName):
 @register
 class Regcollation(_ObjectName):
     name, oid, array_oid = "regcollation", 4191, 4192
+
+
+# The service "types", by which the registry finds these.
+TYPES: dict[str, type[DataType]] = {
+    **{definition.name: definition for definition in (*_ObjectName.__subclasses__(), TypeName)},
+    **dict.fromkeys(STORED_NAMES, StoredName),
+}

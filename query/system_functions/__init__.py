@@ -1,1 +1,0 @@
-"""The functions that read the session. All others are in query/functions."""
