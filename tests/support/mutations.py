@@ -13,7 +13,7 @@ class Mutation(NamedTuple):
 
 
 _CUT = "tests/server/test_cut_connections.py::test_a_write_happens_once_or_its_error_says_unknown"
-_SWEEP = "tests/crash/test_crash_sweep.py::test_sampled_crashes_lose_nothing"
+_SWEEP = "tests/core/crash/test_crash_sweep.py::test_sampled_crashes_lose_nothing"
 
 MUTATIONS = {
     # exclusion constraints
@@ -225,19 +225,19 @@ MUTATIONS = {
         "core/storage/background.py",
         "set_background_failure(0 if error is None else _status_of(error))",
         "set_background_failure(0)",
-        "tests/crash/test_faults.py::test_a_full_disk_refuses_writes_until_there_is_space",
+        "tests/core/crash/test_faults.py::test_a_full_disk_refuses_writes_until_there_is_space",
     ),
     "writers are not told that there is space again": Mutation(
         "core/storage/background.py",
         "self._errors.pop(kind, None) is not None",
         "False",
-        "tests/crash/test_faults.py::test_a_full_disk_refuses_writes_until_there_is_space",
+        "tests/core/crash/test_faults.py::test_a_full_disk_refuses_writes_until_there_is_space",
     ),
     "closing does not seal the manifest": Mutation(
         "core/storage/store.py",
         "self.manifest.seal()  ",
         "pass  ",
-        "tests/crash/test_bit_flips.py::test_damage_to_the_last_flush_is_not_taken_for_a_torn_write",
+        "tests/core/crash/test_bit_flips.py::test_damage_to_the_last_flush_is_not_taken_for_a_torn_write",
     ),
     "open databases are forgotten at exit": Mutation(
         "phantomdb/embedded/instance.py",
