@@ -47,7 +47,7 @@ SMALL: dict[str, Any] = {
     "value_threshold_bytes": 64,
     "durability": "none",
 }
-Opener = Callable[..., phantomdb.Database]
+Opener = Callable[..., "phantomdb.Database"]  # tests/core also runs where there is none
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -22,13 +22,13 @@ from phantomdb.core.errors import (
 from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage.repair import repair
 from phantomdb.core.storage.verification import verify
+from tests.support.storage.databases import opened
 from tests.support.storage.disks import (
     PARTITIONS,
     build,
     damages,
     files_of,
     key,
-    opened,
     read,
     rewrite,
     settle,
@@ -238,7 +238,7 @@ def test_an_open_database_is_verified_while_it_is_written(partitions: int) -> No
             stop.set()
             thread.join()
         db.compact()  # else a flush may add a table between the two counts
-        settle(db)
+        settle(db.store)
         assert db.verify()["tables"] == sum(1 for _ in db.store.tree.tables())
 
 

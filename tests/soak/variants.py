@@ -23,8 +23,9 @@ _SANITIZER = (
     '$PWD/build/start_sanitizer.so" ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=1 '
     'PYTHONMALLOC=malloc PYTHONPATH="$PWD/build/address/lib"'
 )
-_STORAGE = "attached concurrency core/_ext core/storage crash property"
-_COMPILED = "attached cluster concurrency core crash frontends fuzz property protocol server"
+_ON_THE_STORE = "cluster/store embedded query/sharding"
+_STORAGE = f"{_ON_THE_STORE} attached concurrency core crash property query/values"
+_COMPILED = f"{_STORAGE} cluster frontends fuzz protocol server"
 
 VARIANTS = {
     "no-shortcuts": Variant(variables="PHANTOMDB_SHORTCUTS=off"),
@@ -35,10 +36,12 @@ VARIANTS = {
     "compacting": Variant(options="--attached 4 --compacting"),
     "portable": Variant(
         "attached cli client cluster/node core/_ext/storage backups core/storage core/support "
-        "query/support protocol server",
+        f"query/support protocol server {_ON_THE_STORE}",
         variables="PHANTOMDB_PORTABLE=1",
     ),
-    "jitter": Variant("attached client cluster/locks cluster/node concurrency core/storage dbapi server", "--jitter"),
+    "jitter": Variant(
+        f"attached client cluster/locks cluster/node concurrency core/storage dbapi server {_ON_THE_STORE}", "--jitter"
+    ),
     "firefox": Variant(variables="TEST_BROWSER=firefox"),
     # The build with the sanitizer has the invariants too, so this one adds the slow tests where most of them are.
     "debug": Variant(_STORAGE, variables='PYTHONPATH="$PWD/build/debug/lib"', target="debug"),

@@ -243,7 +243,13 @@ MUTATIONS = {
         "phantomdb/embedded/instance.py",
         "atexit.register(_abandon_all)",
         "",
-        "tests/crash/test_process_exit.py::test_exit_without_closing_is_silent_and_keeps_the_data",
+        "tests/crash/test_short_programs.py::test_a_normal_end_skips_no_numbers",
+    ),
+    "open stores are forgotten at exit": Mutation(
+        "core/storage/store.py",
+        "        store.abandon()",
+        "        pass",
+        "tests/core/storage/test_store.py::test_a_program_that_ends_without_close_is_silent_and_keeps_its_data",
     ),
     # transactions and compaction
     "get_for_update keeps its snapshot after waiting": Mutation(

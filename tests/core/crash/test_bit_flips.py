@@ -9,9 +9,10 @@ from typing import Any
 
 import pytest
 
-import phantomdb
 from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.storage.filesystems import MemoryFileSystem
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 from tests.support.storage.sweep import ROOT, SMALL, State
 
 pytestmark = pytest.mark.slow
@@ -37,7 +38,7 @@ def build(durability: str, closed: bool) -> tuple[MemoryFileSystem, list[State]]
     disk = MemoryFileSystem()
     choose = random.Random(5)
     history: list[State] = [{}]
-    db = phantomdb.open(ROOT, file_system=disk, durability=durability, **OPTIONS)
+    db = Store.open(ROOT, Options(file_system=disk, durability=durability, **OPTIONS))
     for step in range(6):
         for key, value in rows_of(choose, 25, 120).items():
             db.kv.put(key, value)
@@ -56,7 +57,7 @@ def build(durability: str, closed: bool) -> tuple[MemoryFileSystem, list[State]]
         db.close()
         return disk, history
     image = disk.crash_image("kept")
-    db.store.abandon()
+    db.abandon()
     return image, history
 
 
@@ -89,7 +90,7 @@ def read_everything(disk: MemoryFileSystem, durability: str, expected: State, al
             assert allowed, "wrong data"
 
     try:
-        db = phantomdb.open(ROOT, file_system=disk, durability=durability, **OPTIONS)
+        db = Store.open(ROOT, Options(file_system=disk, durability=durability, **OPTIONS))
     except (CorruptionError, NewerFormat) as error:
         assert error.path is not None, f"the error names no file: {error}"
         return error.path
@@ -100,7 +101,7 @@ def read_everything(disk: MemoryFileSystem, durability: str, expected: State, al
         for key in [*list(expected)[::5], b"k", b"k0005", b"zz"]:
             attempt(lambda key=key: db.kv.get(key), lambda state, key=key: state.get(key))  # type: ignore[misc]
     finally:
-        db.store.abandon()
+        db.abandon()
     return messages[0] if messages else "right"
 
 
@@ -141,7 +142,7 @@ def test_a_flipped_bit_gives_the_right_answer_or_a_named_error(kind: str, closed
 def test_damage_to_the_last_flush_is_not_taken_for_a_torn_write() -> None:
     """The log is gone, so only that edit of the manifest knows of the rows."""
     disk, rows = MemoryFileSystem(), {b"key": b"value"}
-    with phantomdb.open(ROOT, file_system=disk, durability="commit", **OPTIONS) as db:
+    with Store.open(ROOT, Options(file_system=disk, durability="commit", **OPTIONS)) as db:
         db.kv.write(list(rows.items()))
     (path,) = paths_of(disk, "manifest")
     for offset in range(0, len(disk.open(path, 0).pread(1 << 30, 0)), 5):

@@ -9,9 +9,10 @@ from typing import Any, Literal
 
 import pytest
 
-import phantomdb
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 from tests.support.storage.sweep import ROOT, SCENARIOS, SMALL, Run, Scenario, check_recovery, count_operations, sweep
 
 pytestmark = pytest.mark.slow
@@ -67,7 +68,7 @@ class Threads:
         self.options = {**SMALL, "durability": durability, "partitions": 2}
         self.failures: list[BaseException] = []
 
-    def work(self, db: phantomdb.Database, number: int) -> None:
+    def work(self, db: Store, number: int) -> None:
         try:
             for step in range(1, self.commits + 1):
                 with db.transaction() as txn:
@@ -81,7 +82,7 @@ class Threads:
     def check(self, mode: str, seed: int) -> None:
         acknowledged = [list(timestamps) for timestamps in self.timestamps]
         image = self.disk.crash_image(mode, seed)  # type: ignore[arg-type]
-        with phantomdb.open(ROOT, file_system=image, **self.options) as db:
+        with Store.open(ROOT, Options(file_system=image, **self.options)) as db:
             rows = dict(db.kv.scan())
         there = []
         for number, timestamps in enumerate(acknowledged):
@@ -112,7 +113,7 @@ class Threads:
                     error.add_note(f"crash before operation {number} ({operation} {path}), {mode} {seed}")
                     self.failures.append(error)
 
-        with phantomdb.open(ROOT, file_system=self.disk, **self.options) as db:
+        with Store.open(ROOT, Options(file_system=self.disk, **self.options)) as db:
             self.disk.before_operation = before
             threads = [threading.Thread(target=self.work, args=(db, i)) for i in range(self.count)]
             for thread in threads:
@@ -152,7 +153,7 @@ def test_a_sync_claims_no_record_whose_value_came_later(mode: Literal["lost", "k
     """The log's sync takes a record along that was appended meanwhile; its value is not on disk."""
     disk = WritesDuringSync(MemoryFileSystem())
     options = {**SMALL, "durability": "none", "value_threshold_bytes": 64}
-    db = phantomdb.open(ROOT, file_system=disk, **options)
+    db = Store.open(ROOT, Options(file_system=disk, **options))
     db.kv.put(b"a", b"a" * 1000)
     disk.write = lambda: db.kv.put(b"b", b"b" * 1000)
     db.sync()
@@ -161,8 +162,8 @@ def test_a_sync_claims_no_record_whose_value_came_later(mode: Literal["lost", "k
     for path in (f"{ROOT}/{name}" for name in disk.list_dir(ROOT) if name.endswith(".log")):
         disk.inner.open(path, 2).sync()  # the system writes the log back first, by chance
     image = disk.inner.crash_image(mode, seed=1)
-    db.store.abandon()
-    with phantomdb.open(ROOT, file_system=image, **options) as db:
+    db.abandon()
+    with Store.open(ROOT, Options(file_system=image, **options)) as db:
         rows = dict(db.kv.scan())
         assert rows.pop(b"a") == b"a" * 1000
         assert rows in (

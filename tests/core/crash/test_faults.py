@@ -13,9 +13,10 @@ from typing import Any, TypeVar
 
 import pytest
 
-import phantomdb
 from phantomdb.core.errors import DatabaseClosed, DiskFull, PhantomError, StorageError, WritesStopped
 from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 from tests.support.storage.sweep import (
     COUNTER,
     ROOT,
@@ -105,10 +106,10 @@ def check_fault(
         assert isinstance(raised, (expected, WritesStopped)), f"{type(raised).__name__}: {raised}"
         if isinstance(raised, WritesStopped):
             assert sync_fails
-    if run.database is not None and not run.database.store.is_closed:
+    if run.database is not None and not run.database.is_closed:
         assert state_of(run.db) == run.history.states[run.history.acknowledged], "reads must go on, as if it never was"
     heal(disk)
-    if run.database is not None and not run.database.store.is_closed:
+    if run.database is not None and not run.database.is_closed:
         resumed = resume(run)
         assert resumed or sync_fails
         with contextlib.suppress(PhantomError):
@@ -280,7 +281,7 @@ def test_a_full_disk_refuses_writes_until_there_is_space(
 def test_read_errors_are_raised_and_reads_succeed_once_the_disk_is_healed() -> None:
     disk = FaultyFileSystem(MemoryFileSystem())
     options = {**SMALL, "value_threshold_bytes": 64, "block_cache_bytes": 0}
-    with phantomdb.open(ROOT, file_system=disk, **options) as db:
+    with Store.open(ROOT, Options(file_system=disk, **options)) as db:
         rows = {b"%03d" % i: bytes([i]) * (i % 3 * 40 + 1) for i in range(200)}
         db.kv.write(rows.items())
         db.flush()
@@ -303,17 +304,17 @@ def test_read_errors_are_raised_and_reads_succeed_once_the_disk_is_healed() -> N
 @pytest.mark.parametrize("operation", ["open", "pread", "size", "list_dir", "lock", "sync", "exists"])
 def test_opening_fails_and_leaves_nothing_locked(operation: str) -> None:
     disk = FaultyFileSystem(MemoryFileSystem())
-    with phantomdb.open(ROOT, file_system=disk, **SMALL) as db:
+    with Store.open(ROOT, Options(file_system=disk, **SMALL)) as db:
         db.kv.put(b"a", b"1")
         db.flush()
         db.kv.put(b"b", b"2")
-        db.store.abandon()
+        db.abandon()
     for n in range(12):
         disk.fail(operation, after=n)
         with contextlib.suppress(StorageError):
-            within(lambda: phantomdb.open(ROOT, file_system=disk, **SMALL)).store.abandon()
+            within(lambda: Store.open(ROOT, Options(file_system=disk, **SMALL))).abandon()
         disk.heal()
-    with phantomdb.open(ROOT, file_system=disk, **SMALL) as db:
+    with Store.open(ROOT, Options(file_system=disk, **SMALL)) as db:
         assert dict(db.kv.scan()) == {b"a": b"1", b"b": b"2"}
 
 
@@ -322,7 +323,7 @@ def test_opening_fails_and_leaves_nothing_locked(operation: str) -> None:
 
 def test_a_failed_sync_stops_writing() -> None:
     disk = FaultyFileSystem(MemoryFileSystem())
-    db = phantomdb.open(ROOT, file_system=disk, **SMALL)
+    db = Store.open(ROOT, Options(file_system=disk, **SMALL))
     db.kv.put(b"a", b"1")
     disk.fail("sync", FIRST_LOG)
     with pytest.raises(WritesStopped) as caught:
@@ -338,14 +339,14 @@ def test_a_failed_sync_stops_writing() -> None:
         with pytest.raises(WritesStopped):
             within(attempt)
     assert db.kv.get(b"a") == b"1" and db.kv.get(b"b") is None
-    with db.kv.snapshot() as snapshot:
+    with db.snapshot() as snapshot:
         assert list(snapshot.scan()) == [(b"a", b"1")]
     assert db.stats()["writes_stopped"]
     within(db.close)
-    with phantomdb.open(ROOT, file_system=disk, **SMALL) as db:
+    with Store.open(ROOT, Options(file_system=disk, **SMALL)) as db:
         assert db.kv.get(b"a") in (b"1", b"2") and db.kv.get(b"b") is None
         db.kv.put(b"b", b"3")
-    with phantomdb.open(ROOT, file_system=disk.inner.crash_image("lost"), **SMALL) as db:  # type: ignore[attr-defined]
+    with Store.open(ROOT, Options(file_system=disk.inner.crash_image("lost"), **SMALL)) as db:  # type: ignore[attr-defined]
         assert db.kv.get(b"b") == b"3"
 
 
@@ -354,7 +355,7 @@ def test_a_failed_sync_fails_all_who_wait_for_it(value_bytes: int) -> None:
     """Eight threads share syncs, one of which fails: each commit is either there for good or was refused."""
     disk = FaultyFileSystem(MemoryFileSystem())
     options = {**SMALL, "value_threshold_bytes": 64, "log_segment_bytes": 4 << 20}
-    db = phantomdb.open(ROOT, file_system=disk, **options)
+    db = Store.open(ROOT, Options(file_system=disk, **options))
     acknowledged = [0] * 8
     refused: list[BaseException] = []
 
@@ -380,7 +381,7 @@ def test_a_failed_sync_fails_all_who_wait_for_it(value_bytes: int) -> None:
     assert visible == acknowledged
     within(db.close)
     image = disk.inner.crash_image("lost")  # type: ignore[attr-defined]
-    with phantomdb.open(ROOT, file_system=image, **options) as db:
+    with Store.open(ROOT, Options(file_system=image, **options)) as db:
         for i in range(8):
             found = int(db.kv.get(b"%d" % i).split(b".")[0])  # type: ignore[union-attr]
             assert acknowledged[i] <= found <= acknowledged[i] + 1
@@ -391,7 +392,7 @@ def test_a_failed_background_sync_stops_writing(durability: str) -> None:
     """Nobody waits for this sync, but later ones must not pretend: db.sync() refuses, and so do writes."""
     disk = FaultyFileSystem(MemoryFileSystem())
     options = {**SMALL, "durability": durability, "sync_interval_ms": 10}
-    db = phantomdb.open(ROOT, file_system=disk, **options)
+    db = Store.open(ROOT, Options(file_system=disk, **options))
     db.kv.put(b"a", b"1")
     disk.fail("sync", FIRST_LOG)
     if durability == "none":
@@ -409,14 +410,14 @@ def test_a_failed_background_sync_stops_writing(durability: str) -> None:
         db.sync()
     assert db.kv.get(b"a") == b"1"
     within(db.close)
-    with phantomdb.open(ROOT, file_system=disk, **options) as db:
+    with Store.open(ROOT, Options(file_system=disk, **options)) as db:
         assert dict(db.kv.scan()) == {b"a": b"1"}
 
 
 def test_closing_during_faults_keeps_the_data() -> None:
     for n in range(0, 40, 3):
         disk = FaultyFileSystem(MemoryFileSystem())
-        db = phantomdb.open(ROOT, file_system=disk, **SMALL)
+        db = Store.open(ROOT, Options(file_system=disk, **SMALL))
         choose = random.Random(n)
         rows = {b"%d" % choose.randrange(100): b"%d" % n for _ in range(50)}
         db.kv.write(rows.items())
@@ -427,5 +428,5 @@ def test_closing_during_faults_keeps_the_data() -> None:
         with pytest.raises(DatabaseClosed):
             db.kv.get(b"0")
         disk.inner.before_operation = None  # type: ignore[attr-defined]
-        with phantomdb.open(ROOT, file_system=disk, **SMALL) as db:
+        with Store.open(ROOT, Options(file_system=disk, **SMALL)) as db:
             assert dict(db.kv.scan()) == rows

@@ -15,8 +15,9 @@ from typing import Any
 
 import pytest
 
-import phantomdb
 from phantomdb.core.errors import DatabaseLocked
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 from tests.support.storage.killing import kill_after
 from tests.support.storage.sweep import SMALL
 
@@ -25,10 +26,11 @@ KEYS = 8  # of each thread; all hold the same number in a whole commit
 
 CHILD = """
 import os, sys, threading
-import phantomdb
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 
 directory, options, how, threads, keys, first = {directory!r}, {options!r}, {how!r}, {threads}, {keys}, {first!r}
-db = phantomdb.open(directory, **options)
+db = Store.open(directory, Options(**options))
 
 def work(number):
     step = first[number]
@@ -72,7 +74,7 @@ def acknowledged_in(said: bytes, threads: int, before: list[int]) -> list[int]:
 def check(directory: Path, options: dict[str, Any], how: str, acknowledged: list[int]) -> list[int]:
     """The steps found, which go beyond the acknowledged ones by one at most."""
     steps, key_count = [], 0
-    with phantomdb.open(directory, **options) as db:
+    with Store.open(directory, Options(**options)) as db:
         for number, least in enumerate(acknowledged):
             values = [db.kv.get(b"%d-%d" % (number, i)) or b"0" for i in range(KEYS)]
             found = [int(value.rstrip(b".")) for value in values]
@@ -130,9 +132,9 @@ def test_the_lock_of_a_dead_process_does_not_block(tmp_path: Path) -> None:
     try:
         assert child.stdout is not None and child.stdout.readline()
         with pytest.raises(DatabaseLocked, match=str(child.pid)):
-            phantomdb.open(tmp_path)
+            Store.open(tmp_path)
     finally:
         child.kill()
         child.communicate()
-    with phantomdb.open(tmp_path, **SMALL) as db:
+    with Store.open(tmp_path, Options(**SMALL)) as db:
         assert db.kv.get(b"0-0") is not None

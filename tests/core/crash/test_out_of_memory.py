@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-import phantomdb
-from phantomdb.errors import PhantomError
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.storage.store import Store
 from tests.support.paths import environment
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="it needs Linux's RLIMIT_AS")]
@@ -18,7 +18,7 @@ WHOLE = [(b"a", b"first"), (b"z", b"last")]
 
 def commit_within(folder, spare_bytes):
     """Runs in a process of its own. A memtable allocates the bounds of range deletes when the log has them already."""
-    with phantomdb.open(folder) as db:
+    with Store.open(folder) as db:
         db.kv.put(b"before", b"")
         txn = db.transaction()
         txn.kv.write({b"a": b"first", b"before": None})
@@ -44,6 +44,6 @@ def test_a_commit_without_memory_is_whole_or_absent(tmp_path):
         program = f"import {__name__} as module; module.commit_within({folder!r}, {len(codes) + 1 << 21})"
         variables = environment() | {"MALLOC_ARENA_MAX": "1"}  # a further arena has reserved its addresses beforehand
         codes.append(subprocess.check_output([sys.executable, "-Pc", program], env=variables, text=True, timeout=600))
-        with phantomdb.open(folder) as db:
+        with Store.open(folder) as db:
             assert list(db.kv.scan()) == ([(b"before", b"")] if codes[-1] == "out_of_memory" else WHOLE)
     assert "commit_unknown" in codes

@@ -2,43 +2,15 @@
 
 from __future__ import annotations
 
-import datetime
-import time
-
-import pytest
-
-import phantomdb
-from phantomdb.core.errors import ClockWasAhead
-
-
-def test_timestamps_grow_after_the_clock_is_put_back(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Commits go on from its latest time: a moment of today then says nothing about them, their timestamps do."""
-    with phantomdb.open(":memory:") as db:
-        db.sql("CREATE TABLE item (id integer)")
-        db.kv.put(b"price", b"old")
-        before, moment = db.timestamp, datetime.datetime.now(datetime.UTC)
-        with db.kv.snapshot(moment) as then:
-            assert then.get(b"price") == b"old"
-        db.kv.put(b"price", b"new")
-        real_ns = time.time_ns
-        monkeypatch.setattr("time.time_ns", lambda: real_ns() - 7200 * 10**9)
-        for call in (
-            lambda: db.kv.snapshot(moment),
-            lambda: db.kv.snapshot(datetime.timedelta(hours=1)),  # before the opening, by the clock that was wrong
-            lambda: db.sql(f"SELECT * FROM item AS OF SYSTEM TIME '{moment.isoformat()}'"),
-        ):
-            with pytest.raises(ClockWasAhead):
-                call()
-        with db.kv.snapshot(before) as then:
-            assert then.get(b"price") == b"old"
-        assert db.sql(f"SELECT * FROM item AS OF SYSTEM TIME '{before}'").fetchall() == []
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 
 
 def test_retention_does_not_trust_the_machines_clock() -> None:
     """Whatever the machine's clock says."""
-    with phantomdb.open(":memory:", retention_s=3600) as db:
+    with Store.open(":memory:", Options(retention_s=3600)) as db:
         db.kv.put(b"a", b"1")
-        timestamp = db.timestamp
+        timestamp = db.now()
         db.kv.put(b"a", b"2")
-        assert db.store.control.collectable(3_600_000, 0)[1] < timestamp
-        assert db.store.control.collectable(3_600_000, timestamp)[1] == timestamp
+        assert db.control.collectable(3_600_000, 0)[1] < timestamp
+        assert db.control.collectable(3_600_000, timestamp)[1] == timestamp

@@ -9,17 +9,18 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-import phantomdb
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.embedded.database import Database
+from phantomdb.core.storage.limits import KV_PREFIX
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 from tests.support.blocks import outside
 
 COUNT = 1000  # several times what a reader passes before it asks for a gap
 
 
-def opened(**options: Any) -> Database:
-    return phantomdb.open(
-        "/db", file_system=MemoryFileSystem(), durability="none", **{"memtable_bytes": 256 << 10, **options}
+def opened(**options: Any) -> Store:
+    return Store.open(
+        "/db", Options(file_system=MemoryFileSystem(), durability="none", **{"memtable_bytes": 256 << 10, **options})
     )
 
 
@@ -27,7 +28,7 @@ def key(number: int) -> bytes:
     return b"%05d" % number
 
 
-def emptied(db: Database, numbers: range) -> None:
+def emptied(db: Store, numbers: range) -> None:
     db.kv.write([(key(number), b"") for number in numbers])
     db.kv.write([(key(number), None) for number in numbers])
 
@@ -54,7 +55,7 @@ def test_what_is_put_into_a_gap_is_seen(reverse: bool) -> None:
 def test_an_old_snapshot_sees_what_was_there() -> None:
     with opened() as db:
         db.kv.write([(key(number), b"") for number in range(COUNT)])
-        with db.kv.snapshot() as old, db.transaction() as txn:
+        with db.snapshot() as old, db.transaction() as txn:
             assert txn.kv.get(key(0)) == b""
             outside(db.kv.write, [(key(number), None) for number in range(COUNT)])
             for _ in range(3):
@@ -82,7 +83,7 @@ def test_rows_loaded_into_a_gap_are_seen() -> None:
         emptied(db, range(COUNT))
         for _ in range(3):
             assert list(db.kv.scan()) == []
-        db.ingest([(key(number), b"") for number in range(0, COUNT, 100)])
+        db.ingest(KV_PREFIX, [(key(number), b"") for number in range(0, COUNT, 100)])
         assert len(list(db.kv.scan())) == COUNT // 100
 
 

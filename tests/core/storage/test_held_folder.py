@@ -13,8 +13,10 @@ from pathlib import Path
 
 import pytest
 
-import phantomdb
 from phantomdb.core.errors import DatabaseClosed, PhantomError, ReadOnlyDatabase
+from phantomdb.core.storage.limits import KV_PREFIX
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 from tests.support.waiting import until
 
 
@@ -44,7 +46,7 @@ def open_files(folder: Path) -> list[str]:
 @pytest.mark.parametrize("how", [remove, empty, rename])
 def test_a_backup_in_its_place_is_left_alone(tmp_path: Path, how: Callable[[Path], None]) -> None:
     folder = tmp_path / "data"
-    with phantomdb.open(folder) as db:
+    with Store.open(folder) as db:
         db.kv.put(b"a", b"saved")
         db.checkpoint(tmp_path / "backup")
         db.kv.put(b"a", b"later")
@@ -57,7 +59,7 @@ def test_a_backup_in_its_place_is_left_alone(tmp_path: Path, how: Callable[[Path
 
 
 def test_a_database_goes_on_in_its_renamed_folder(tmp_path: Path) -> None:
-    with phantomdb.open(tmp_path / "data") as db:
+    with Store.open(tmp_path / "data") as db:
         db.kv.put(b"a", b"1")
         rename(tmp_path / "data")
         db.kv.put(b"b", bytes(1 << 20))
@@ -65,7 +67,7 @@ def test_a_database_goes_on_in_its_renamed_folder(tmp_path: Path) -> None:
         db.checkpoint(tmp_path / "backup")
     assert not (tmp_path / "data").exists()
     for name in ("old", "backup"):
-        with phantomdb.open(tmp_path / name) as db:
+        with Store.open(tmp_path / name) as db:
             assert [key for key, _ in db.kv.scan()] == [b"a", b"b"]
 
 
@@ -77,32 +79,32 @@ def test_writes_stop_in_a_removed_folder(tmp_path: Path) -> None:
             return "removed" in str(error)
         return False
 
-    with phantomdb.open(tmp_path / "data", durability="interval") as db:
+    with Store.open(tmp_path / "data", Options(durability="interval")) as db:
         remove(tmp_path / "data")
         until(is_refused)
 
 
 def test_close_does_not_miss_a_removed_folder(tmp_path: Path) -> None:
-    with phantomdb.open(tmp_path / "data"):
+    with Store.open(tmp_path / "data"):
         remove(tmp_path / "data")
     assert not (tmp_path / "data").exists()
 
 
 def test_open_finds_the_backup_in_an_emptied_folder(tmp_path: Path) -> None:
-    with phantomdb.open(tmp_path / "data") as db:
+    with Store.open(tmp_path / "data") as db:
         db.checkpoint(tmp_path / "backup")
         db.kv.put(b"a", b"later")
         empty(tmp_path / "data")
         shutil.copytree(tmp_path / "backup", tmp_path / "data", dirs_exist_ok=True)
-        with phantomdb.open(tmp_path / "data") as restored:
+        with Store.open(tmp_path / "data") as restored:
             assert restored.kv.get(b"a") is None
 
 
 @pytest.mark.slow
 def test_close_leaves_no_file_open_and_old_readers_remove_none(tmp_path: Path) -> None:
     folder = tmp_path / "data"
-    db = phantomdb.open(folder)
-    db.ingest((b"%06d" % number, bytes(100)) for number in range(20_000))
+    db = Store.open(folder)
+    db.ingest(KV_PREFIX, ((b"%06d" % number, bytes(100)) for number in range(20_000)))
     db.kv.put(b"large", os.urandom(1 << 20))
     db.checkpoint(tmp_path / "backup")
     unfinished = db.kv.scan()
@@ -122,10 +124,11 @@ def test_close_leaves_no_file_open_and_old_readers_remove_none(tmp_path: Path) -
 @pytest.mark.slow
 def test_open_waits_for_a_program_that_is_closing(tmp_path: Path) -> None:
     program = (
-        "import sys, time, phantomdb; db = phantomdb.open(sys.argv[1]); db.store.announce_close(); "
+        "import sys, time; from phantomdb.core.storage.store import Store; db = Store.open(sys.argv[1]); "
+        "db.announce_close(); "
         "print(flush=True); time.sleep(0.5); db.kv.put(b'a', b'1'); db.close()"
     )
     with subprocess.Popen([sys.executable, "-c", program, tmp_path], stdout=subprocess.PIPE) as other:
         assert other.stdout is not None and other.stdout.readline()
-        with phantomdb.open(tmp_path) as db:
+        with Store.open(tmp_path) as db:
             assert db.kv.get(b"a") == b"1"

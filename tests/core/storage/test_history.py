@@ -6,21 +6,19 @@ import os
 import threading
 import time
 from collections.abc import Callable
-from datetime import UTC, datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
 
-import phantomdb
 from phantomdb.core.errors import DatabaseClosed, FeedLost, InvalidArgument, SnapshotTooOld
 from phantomdb.core.storage.feed import Batch, Change
 from phantomdb.core.storage.filesystems import MemoryFileSystem
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.timestamps import moment_of, timestamp_of
-from phantomdb.query.errors import UndefinedTable
 
-pytestmark = pytest.mark.variants("sharded")
-
-Opener = Callable[..., phantomdb.Database]
+Opener = Callable[..., Store]
 
 
 # ---------------------------------------------------------------- the past
@@ -33,7 +31,7 @@ def test_as_of_takes_a_timestamp_a_moment_or_a_distance(opened: Opener) -> None:
         moments = []
         for number in range(3):
             db.kv.put(b"a", b"%d" % number)
-            timestamps.append(db.timestamp)
+            timestamps.append(db.now())
             time.sleep(0.02)
             moments.append(datetime.now(UTC))
             time.sleep(0.02)
@@ -46,55 +44,20 @@ def test_as_of_takes_a_timestamp_a_moment_or_a_distance(opened: Opener) -> None:
                 moment.astimezone(None),
                 moment_of(timestamps[number]),
             ):
-                with db.kv.snapshot(as_of) as snapshot:
+                with db.snapshot(as_of) as snapshot:
                     assert snapshot.get(b"a") == b"%d" % number, as_of
                     assert [row[1] for row in snapshot.scan()] == [b"%d" % number]
         back = datetime.now(UTC) - moments[1]
-        with db.kv.snapshot(back) as snapshot:
+        with db.snapshot(back) as snapshot:
             assert snapshot.get(b"a") == b"1"
-        with db.kv.snapshot(datetime.now() + timedelta(days=1)) as snapshot:
-            assert snapshot.timestamp == db.timestamp  # the future has not happened: it is now
+        with db.snapshot(datetime.now() + timedelta(days=1)) as snapshot:
+            assert snapshot.timestamp == db.now()  # the future has not happened: it is now
         db.compact()
     for wrong in (0, -5, "yesterday", 1.5, True, b"x"):
         with pytest.raises((TypeError, ValueError)):
-            db.kv.snapshot(wrong)  # type: ignore[arg-type]
+            db.snapshot(wrong)  # type: ignore[arg-type]
     with pytest.raises((ValueError, OverflowError)):
-        db.kv.snapshot(1 << 70)
-
-
-@pytest.mark.slow
-def test_a_moment_parts_what_came_before_from_what_came_after(opened: Opener) -> None:
-    """However near: without a pause there are several in a millisecond."""
-    db = opened(retention_s=3600)
-    db.sql("CREATE TABLE item (id integer PRIMARY KEY, n integer)")
-    db.sql("INSERT INTO item VALUES (1, -1)")
-    moments = []
-    for number in range(100):
-        with db.transaction() as txn:
-            txn.kv.put(b"a", b"%d" % number)
-            txn.sql("UPDATE item SET n = ?", (number,))
-        moments.append(datetime.now(UTC))
-    for number, moment in enumerate(moments):
-        with db.kv.snapshot(moment) as snapshot:
-            assert snapshot.get(b"a") == b"%d" % number
-        for text in (moment.isoformat(), moment.astimezone(timezone(timedelta(hours=5))).isoformat(" ")):
-            assert db.sql(f"SELECT n FROM item AS OF SYSTEM TIME '{text}'").scalar() == number
-        found = db.graphql(f'{{ itemById(id: 1, asOf: "{moment.isoformat()}") {{ n }} }}')
-        assert found.data == {"itemById": {"n": number}}
-
-
-def test_a_table_is_unknown_before_its_creation(opened: Opener) -> None:
-    db = opened(retention_s=3600)
-    db.kv.put(b"a", b"1")
-    moment = datetime.now(UTC).isoformat()
-    db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
-    with pytest.raises(UndefinedTable, match='"item" does not exist'):
-        db.sql(f"SELECT * FROM item AS OF SYSTEM TIME '{moment}'")
-    [error] = db.graphql(f'{{ item(limit: 1, asOf: "{moment}") {{ id }} }}').errors
-    assert (error["message"], error["extensions"]["code"]) == (
-        'relation "item" did not exist at that moment',
-        "undefined_table",
-    )
+        db.snapshot(1 << 70)
 
 
 @pytest.mark.parametrize("microseconds", [0, 1, 678_000, 678_901, 999_999])
@@ -109,22 +72,22 @@ def test_moments_and_timestamps_are_inverse(microseconds: int) -> None:
 def test_a_snapshot_beyond_retention_is_refused(opened: Opener) -> None:
     db = opened(retention_s=0)
     db.kv.put(b"a", b"1")
-    old = db.timestamp
+    old = db.now()
     db.kv.put(b"a", b"2")
     db.compact()
     for as_of in (old, timedelta(hours=1), datetime(2020, 1, 1, tzinfo=UTC)):
         with pytest.raises(SnapshotTooOld) as refusal:
-            db.kv.snapshot(as_of)
+            db.snapshot(as_of)
         assert refusal.value.code == "snapshot_too_old"
-    with db.kv.snapshot(db.timestamp) as snapshot:
+    with db.snapshot(db.now()) as snapshot:
         assert snapshot.get(b"a") == b"2"
     db.close()
     db = opened(retention_s=3600)  # what is gone does not come back
     with pytest.raises(SnapshotTooOld):
-        db.kv.snapshot(old)
+        db.snapshot(old)
 
 
-def entries(db: phantomdb.Database) -> int:
+def entries(db: Store) -> int:
     return sum(level["entries"] for level in db.stats()["levels"])
 
 
@@ -133,7 +96,7 @@ def test_compaction_drops_what_nobody_can_read(opened: Opener) -> None:
     for number in range(5):
         db.kv.write([(b"%03d" % key, b"%d" % number) for key in range(100)])
         db.flush()
-    with db.kv.snapshot() as snapshot:
+    with db.snapshot() as snapshot:
         db.kv.write([(b"%03d" % key, b"new") for key in range(100)])
         db.compact()
         assert entries(db) == 200
@@ -153,13 +116,13 @@ def test_retention_keeps_versions(opened: Opener) -> None:
     timestamps = []
     for number in range(5):
         db.kv.put(b"a", b"%d" % number)
-        timestamps.append(db.timestamp)
+        timestamps.append(db.now())
         db.flush()
     db.kv.delete(b"a")
     db.compact()
     assert entries(db) == 6
     for number, timestamp in enumerate(timestamps):
-        with db.kv.snapshot(timestamp) as snapshot:
+        with db.snapshot(timestamp) as snapshot:
             assert snapshot.get(b"a") == b"%d" % number
 
 
@@ -172,7 +135,7 @@ def test_dead_values_give_their_space_back(opened: Opener) -> None:
     for _ in range(3):
         db.compact()
     assert db.stats()["value_bytes"] < 3 * 400_000
-    files = [file for file in os.scandir(db.path) if "val" in file.name]
+    files = [file for file in os.scandir(db.home) if "val" in file.name]
     assert sum(file.stat().st_size for file in files) < 4 * 400_000
     db.kv.delete_range()
     for _ in range(3):
@@ -183,19 +146,19 @@ def test_dead_values_give_their_space_back(opened: Opener) -> None:
 # ---------------------------------------------------------------- the change feed
 
 
-def test_watch_gives_batches_in_order(db: phantomdb.Database) -> None:
+def test_watch_gives_batches_in_order(db: Store) -> None:
     db.kv.put(b"before", b"")
     feed = db.watch(timeout_s=0.1)
     expected = []
     db.kv.put(b"a", b"1")
-    expected.append(Batch(db.timestamp, (Change(b"a", b"1", None),)))
+    expected.append(Batch(db.now(), (Change(b"a", b"1", None),)))
     db.kv.write([(b"b", b"2" * 100), (b"a", None)])
-    expected.append(Batch(db.timestamp, (Change(b"b", b"2" * 100, None), Change(b"a", None, None))))
+    expected.append(Batch(db.now(), (Change(b"b", b"2" * 100, None), Change(b"a", None, None))))
     with db.transaction() as txn:
         txn.kv.put(b"c", b"3")
-    expected.append(Batch(db.timestamp, (Change(b"c", b"3", None),)))
+    expected.append(Batch(db.now(), (Change(b"c", b"3", None),)))
     db.kv.delete_range(b"a", b"z")
-    expected.append(Batch(db.timestamp, (Change(b"a", None, b"z"),)))
+    expected.append(Batch(db.now(), (Change(b"a", None, b"z"),)))
     with db.transaction() as txn:
         txn.kv.put(b"lost", b"")
         txn.rollback()
@@ -203,7 +166,7 @@ def test_watch_gives_batches_in_order(db: phantomdb.Database) -> None:
     assert list(feed) == expected
 
 
-def test_watch_delivers_commits_as_they_happen(db: phantomdb.Database) -> None:
+def test_watch_delivers_commits_as_they_happen(db: Store) -> None:
     got: list[Batch] = []
     feed = db.watch(timeout_s=120)
 
@@ -295,7 +258,7 @@ class SlowDisk(MemoryFileSystem):
 def test_a_feed_waits_for_commits_that_wait_for_their_sync(small: dict[str, Any]) -> None:
     """Else it would begin behind them in the log, although they become visible after its beginning."""
     disk = SlowDisk()
-    with phantomdb.open("/db", file_system=disk, **{**small, "durability": "commit"}) as db:
+    with Store.open("/db", Options(file_system=disk, **{**small, "durability": "commit"})) as db:
         for number in range(20):
             db.kv.put(b"%02d" % number, b"before" * 10)
         disk.slow = True
@@ -324,11 +287,11 @@ def test_a_feed_notices_that_the_log_was_shortened_while_it_began(
 
     db = opened(retention_s=3600)
     db.kv.put(b"a", b"0")
-    start = db.timestamp
+    start = db.now()
     rows = [(b"%04d" % number, b"v" * 60) for number in range(2000)]
     for number in range(0, 2000, 100):
         db.kv.write(rows[number : number + 100])
-    real, before = module.FeedCursor, db.store.log_complete_from_ts
+    real, before = module.FeedCursor, db.log_complete_from_ts
 
     def shorten_first(*arguments: Any) -> Any:
         db.flush()
@@ -336,29 +299,29 @@ def test_a_feed_notices_that_the_log_was_shortened_while_it_began(
 
     monkeypatch.setattr(module, "FeedCursor", shorten_first)
     feed = db.watch(start, timeout_s=0.1)
-    assert db.store.log_complete_from_ts > max(before, start), "the log was not shortened: the test shows nothing"
+    assert db.log_complete_from_ts > max(before, start), "the log was not shortened: the test shows nothing"
     assert sorted(change[:2] for batch in feed for change in batch.changes) == rows
 
 
 def test_watch_catches_up_from_versions_after_reopening(opened: Opener) -> None:
     db = opened(retention_s=3600)
     db.kv.put(b"a", b"0")
-    start = db.timestamp
+    start = db.now()
     timestamps = []
     for number in range(5):
         db.kv.write([(b"a", b"%d" % number), (b"b%d" % number, b"v" * 100)])
-        timestamps.append(db.timestamp)
+        timestamps.append(db.now())
     db.kv.delete(b"a")
-    timestamps.append(db.timestamp)
+    timestamps.append(db.now())
     db.kv.delete_range(b"b0", b"b2")
-    timestamps.append(db.timestamp)
+    timestamps.append(db.now())
     db.compact()
     db.close()
     db = opened(retention_s=3600)
     feed = db.watch(start, timeout_s=0.2)
     db.kv.put(b"live", b"1")
     got = list(feed)
-    assert [batch.timestamp for batch in got] == [*timestamps, db.timestamp]
+    assert [batch.timestamp for batch in got] == [*timestamps, db.now()]
     for number in range(5):
         assert sorted(got[number].changes) == [
             Change(b"a", b"%d" % number, None),
@@ -373,7 +336,7 @@ def test_watch_catches_up_from_versions_after_reopening(opened: Opener) -> None:
 def test_a_feed_from_before_the_retained_history_raises_feed_lost(opened: Opener) -> None:
     db = opened(retention_s=0)
     db.kv.put(b"a", b"0")
-    start = db.timestamp
+    start = db.now()
     db.kv.put(b"a", b"1")
     db.compact()
     db.close()
@@ -381,10 +344,10 @@ def test_a_feed_from_before_the_retained_history_raises_feed_lost(opened: Opener
     with pytest.raises(FeedLost) as refusal:
         next(db.watch(start, timeout_s=0.1))
     assert refusal.value.code == "feed_lost"
-    assert list(db.watch(db.timestamp, timeout_s=0.05)) == []
+    assert list(db.watch(db.now(), timeout_s=0.05)) == []
 
 
-def test_watch_ends_after_its_time_without_a_commit(db: phantomdb.Database) -> None:
+def test_watch_ends_after_its_time_without_a_commit(db: Store) -> None:
     began = time.monotonic()
     assert list(db.watch(timeout_s=0.3)) == []
     assert time.monotonic() - began > 0.25
@@ -411,7 +374,7 @@ def test_an_open_feed_does_not_hold_up_closing(opened: Opener) -> None:
     assert [type(error) for error in failures] == [DatabaseClosed]
 
 
-def test_a_dropped_or_exhausted_feed_releases_its_snapshot(db: phantomdb.Database) -> None:
+def test_a_dropped_or_exhausted_feed_releases_its_snapshot(db: Store) -> None:
     feed = db.watch()
     assert db.stats()["snapshots"] == 1
     del feed

@@ -13,7 +13,6 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-import phantomdb
 from phantomdb.core.errors import (
     CommitUnknown,
     DatabaseClosed,
@@ -26,7 +25,9 @@ from phantomdb.core.errors import (
     WritesStopped,
 )
 from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
-from phantomdb.embedded.database import Database
+from phantomdb.core.storage.limits import KV_PREFIX
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 
 SMALL: dict[str, Any] = {
     "memtable_bytes": 256 << 10,
@@ -40,8 +41,8 @@ SMALL: dict[str, Any] = {
 PARTITIONS = pytest.mark.parametrize("partitions", [1, 4])
 
 
-def opened(disk: Any, **options: Any) -> Database:
-    return phantomdb.open("/db", file_system=disk, **{**SMALL, **options})
+def opened(disk: Any, **options: Any) -> Store:
+    return Store.open("/db", Options(file_system=disk, **{**SMALL, **options}))
 
 
 def key(number: int) -> bytes:
@@ -67,12 +68,12 @@ def test_all_pairs_appear_at_once(partitions: int) -> None:
     pairs = some_pairs(range(20_000), 30)
     with opened(disk, partitions=partitions) as db:
         db.kv.put(b"other", b"1")
-        before = db.timestamp
-        with db.kv.snapshot() as old:
-            assert db.ingest(iter(pairs)) == 20_000
+        before = db.now()
+        with db.snapshot() as old:
+            assert db.ingest(KV_PREFIX, iter(pairs)) == 20_000
             assert list(old.scan()) == [(b"other", b"1")]
             assert old.get(key(5)) is None
-        assert db.timestamp > before
+        assert db.now() > before
         assert list(db.kv.scan()) == [*pairs, (b"other", b"1")]
         assert db.kv.multi_get([key(0), key(19_999), b"none"]) == [pairs[0][1], pairs[-1][1], None]
         assert len(tables(disk)) > partitions  # in tables of the size that was asked for
@@ -85,11 +86,11 @@ def test_all_pairs_appear_at_once(partitions: int) -> None:
 
 def test_ingest_takes_mappings_buffers_and_no_pairs() -> None:
     with opened(MemoryFileSystem()) as db:
-        before = db.timestamp
-        assert db.ingest([]) == 0
-        assert db.timestamp == before
-        assert db.ingest({b"": b"", b"a": b"1"}) == 2
-        assert db.ingest([(bytearray(b"b"), memoryview(b"2"))]) == 1  # type: ignore[list-item]
+        before = db.now()
+        assert db.ingest(KV_PREFIX, []) == 0
+        assert db.now() == before
+        assert db.ingest(KV_PREFIX, {b"": b"", b"a": b"1"}) == 2
+        assert db.ingest(KV_PREFIX, [(bytearray(b"b"), memoryview(b"2"))]) == 1  # type: ignore[list-item]
         assert dict(db.kv.scan()) == {b"": b"", b"a": b"1", b"b": b"2"}
 
 
@@ -97,16 +98,16 @@ def test_ingest_takes_mappings_buffers_and_no_pairs() -> None:
 def test_history_tells_one_moment(partitions: int) -> None:
     with opened(MemoryFileSystem(), partitions=partitions, retention_s=60) as db:
         db.kv.put(key(3), b"old")
-        before = db.timestamp
-        db.ingest(some_pairs(range(10)))
-        after = db.timestamp
+        before = db.now()
+        db.ingest(KV_PREFIX, some_pairs(range(10)))
+        after = db.now()
         db.kv.put(key(4), b"newer")
         db.compact()
-        with db.kv.snapshot(before) as then:
+        with db.snapshot(before) as then:
             assert list(then.scan()) == [(key(3), b"old")]
-        with db.kv.snapshot(after - 1) as then:
+        with db.snapshot(after - 1) as then:
             assert list(then.scan()) == [(key(3), b"old")]
-        with db.kv.snapshot(after) as then:
+        with db.snapshot(after) as then:
             assert list(then.scan()) == some_pairs(range(10))
 
 
@@ -120,7 +121,7 @@ def test_an_ingest_is_ordered_between_the_commits_around_it(partitions: int, flu
         if flushed:
             db.flush()
         db.kv.delete_range(key(20), key(30))
-        db.ingest(some_pairs(range(50)))
+        db.ingest(KV_PREFIX, some_pairs(range(50)))
         db.kv.put(key(7), b"newer")
         db.kv.delete(key(8))
         db.kv.delete_range(key(40), key(45))
@@ -169,7 +170,7 @@ def test_any_history_equals_a_dictionary(actions: list[tuple[str, int, int]], pa
                 model = {name: value for name, value in model.items() if not key(low) <= name < key(high)}
             elif action == "ingest":
                 pairs = {key(number): b"%d" % step * (1 + number) for number in range(low, high, 1 + first % 3)}
-                assert db.ingest(pairs) == len(pairs)
+                assert db.ingest(KV_PREFIX, pairs) == len(pairs)
                 model |= pairs
             elif action == "flush":
                 db.flush()
@@ -188,23 +189,23 @@ def test_any_history_equals_a_dictionary(actions: list[tuple[str, int, int]], pa
 # ------------------------------------------------------------------ where tables go
 
 
-def levels(db: Database) -> list[int]:
-    return [len(level) for level in db.store.tree.partitions[0]]
+def levels(db: Store) -> list[int]:
+    return [len(level) for level in db.tree.partitions[0]]
 
 
 def test_tables_go_as_deep_as_nothing_is_in_the_way() -> None:
     with opened(MemoryFileSystem(), compaction_threads=1) as db:
         bottom = len(levels(db)) - 1
-        db.ingest(some_pairs(range(100)))
+        db.ingest(KV_PREFIX, some_pairs(range(100)))
         assert levels(db)[bottom] == 1  # an empty tree
-        db.ingest(some_pairs(range(200, 300)))
-        db.ingest(some_pairs(range(100, 150)))
+        db.ingest(KV_PREFIX, some_pairs(range(200, 300)))
+        db.ingest(KV_PREFIX, some_pairs(range(100, 150)))
         assert levels(db)[bottom] == 3  # behind, and between
-        db.ingest([(key(120), b"new")])
+        db.ingest(KV_PREFIX, [(key(120), b"new")])
         assert levels(db)[bottom] == 3
         assert sum(levels(db)) == 4  # over older versions
         assert db.kv.get(key(120)) == b"new"
-        db.ingest([(key(120), b"newest")])
+        db.ingest(KV_PREFIX, [(key(120), b"newest")])
         assert db.kv.get(key(120)) == b"newest"
 
 
@@ -227,10 +228,10 @@ def test_out_of_order_is_named_and_nothing_is_added(partitions: int, pairs: Any,
         db.flush()
         before = tables(disk)
         with pytest.raises(InvalidArgument, match=named):
-            db.ingest(pairs)
+            db.ingest(KV_PREFIX, pairs)
         assert tables(disk) == before
         assert list(db.kv.scan()) == [(b"x", b"1")]
-        assert db.ingest([(b"a", b"1")]) == 1
+        assert db.ingest(KV_PREFIX, [(b"a", b"1")]) == 1
 
 
 @pytest.mark.parametrize(
@@ -247,7 +248,7 @@ def test_a_bad_pair_adds_nothing(pair: Any, error: type[Exception]) -> None:
     disk = MemoryFileSystem()
     with opened(disk) as db:
         with pytest.raises(error):
-            db.ingest([(b"a", b"x" * 1000), pair])
+            db.ingest(KV_PREFIX, [(b"a", b"x" * 1000), pair])
         assert not tables(disk)
         assert not list(db.kv.scan())
 
@@ -260,7 +261,7 @@ def test_an_iterator_that_fails_adds_nothing() -> None:
     disk = MemoryFileSystem()
     with opened(disk) as db:
         with pytest.raises(ZeroDivisionError):
-            db.ingest(failing())
+            db.ingest(KV_PREFIX, failing())
         assert not tables(disk)
 
 
@@ -300,7 +301,7 @@ def test_concurrent_readers_see_ingests_and_writes_whole_and_in_order(partitions
         for thread in threads:
             thread.start()
         for number in range(12):
-            db.ingest([(key(place), b"%d" % number) for place in range(40)])
+            db.ingest(KV_PREFIX, [(key(place), b"%d" % number) for place in range(40)])
             assert db.kv.get(key(3)) == b"%d" % number
         stop.set()
         for thread in threads:
@@ -315,7 +316,7 @@ def test_commits_wait_while_tables_are_installed(partitions: int, monkeypatch: p
     """What is written once the memtables are empty must come after the ingest, or it would hide newer pairs."""
     threads: list[threading.Thread] = []
     with opened(MemoryFileSystem(), partitions=partitions) as db:
-        control = db.store.control
+        control = db.control
 
         def reserve_late() -> int:
             for name in (b"a", b"b"):
@@ -326,8 +327,8 @@ def test_commits_wait_while_tables_are_installed(partitions: int, monkeypatch: p
             assert db.kv.get(b"a") is None  # reads do not wait
             return control.reserve_timestamp()
 
-        monkeypatch.setattr(db.store, "control", Mock(wraps=control, reserve_timestamp=reserve_late))
-        db.ingest([(b"a", b"ingested"), (b"b", b"ingested"), (b"c", b"ingested")])
+        monkeypatch.setattr(db, "control", Mock(wraps=control, reserve_timestamp=reserve_late))
+        db.ingest(KV_PREFIX, [(b"a", b"ingested"), (b"b", b"ingested"), (b"c", b"ingested")])
         for thread in threads:
             thread.join()
         assert dict(db.kv.scan()) == {b"a": b"written", b"b": b"written", b"c": b"ingested"}
@@ -342,7 +343,7 @@ def test_a_transaction_that_read_before_conflicts() -> None:
         assert reader.kv.get(b"a") == b"1"
         assert list(ranger.kv.scan(b"b", b"c")) == []
         assert stranger.kv.get(b"z") is None
-        db.ingest([(b"a", b"2"), (b"b1", b"3")])
+        db.ingest(KV_PREFIX, [(b"a", b"2"), (b"b1", b"3")])
         for transaction in (reader, ranger, stranger):
             transaction.kv.put(b"result", b"x")
         for transaction in (reader, ranger):
@@ -354,7 +355,13 @@ def test_a_transaction_that_read_before_conflicts() -> None:
 def test_two_concurrent_ingests_both_arrive() -> None:
     with opened(MemoryFileSystem()) as db:
         threads = [
-            threading.Thread(target=db.ingest, args=([(b"%d-%04d" % (which, number), b"x") for number in range(300)],))
+            threading.Thread(
+                target=db.ingest,
+                args=(
+                    KV_PREFIX,
+                    [(b"%d-%04d" % (which, number), b"x") for number in range(300)],
+                ),
+            )
             for which in range(4)
         ]
         for thread in threads:
@@ -374,13 +381,13 @@ def test_close_ends_an_ingest_under_way() -> None:
         yield from some_pairs(range(5000))
         begun.set()
         closing.wait(120)
-        while not db.store.is_closed:
+        while not db.is_closed:
             pass
         yield b"z", b"z"
 
     def work() -> None:
         try:
-            db.ingest(slow())
+            db.ingest(KV_PREFIX, slow())
         except BaseException as error:
             caught.append(error)
 
@@ -408,10 +415,10 @@ def test_an_open_feed_sees_ingests_in_commit_order(partitions: int) -> None:
     with opened(MemoryFileSystem(), partitions=partitions, retention_s=60) as db:
         feed = db.watch(timeout_s=0.2)
         db.kv.put(b"before", b"1")
-        db.ingest([(b"a", b"x" * 100), (b"b", b"2")])
-        first = db.timestamp
+        db.ingest(KV_PREFIX, [(b"a", b"x" * 100), (b"b", b"2")])
+        first = db.now()
         db.kv.put(b"between", b"1")
-        db.ingest([(b"c", b"3")])
+        db.ingest(KV_PREFIX, [(b"c", b"3")])
         db.kv.put(b"after", b"1")
         found = list(feed)
         assert [[change.key for change in batch.changes] for batch in found] == [
@@ -433,8 +440,8 @@ def test_a_slow_feed_still_gets_what_was_overwritten_since() -> None:
     with opened(MemoryFileSystem(), retention_s=0) as db:
         db.kv.put(b"start", b"1")
         feed = db.watch(timeout_s=0.2)
-        db.ingest([(key(number), b"first") for number in range(50)])
-        db.ingest([(key(number), b"second" * 20) for number in range(50)])
+        db.ingest(KV_PREFIX, [(key(number), b"first") for number in range(50)])
+        db.ingest(KV_PREFIX, [(key(number), b"second" * 20) for number in range(50)])
         for number in range(50):
             db.kv.put(key(number), b"third")
         db.compact()
@@ -449,8 +456,8 @@ def test_a_feed_sees_an_ingest_after_reopening() -> None:
     disk = MemoryFileSystem()
     with opened(disk, retention_s=60) as db:
         db.kv.put(b"a", b"1")
-        start = db.timestamp
-        db.ingest([(b"b", b"2"), (b"c", b"3")])
+        start = db.now()
+        db.ingest(KV_PREFIX, [(b"b", b"2"), (b"c", b"3")])
         db.kv.put(b"d", b"4")
     with opened(disk, retention_s=60) as db:
         assert batches(db.watch(start, timeout_s=0)) == [(b"b", b"c"), (b"d",)]
@@ -459,7 +466,7 @@ def test_a_feed_sees_an_ingest_after_reopening() -> None:
 def test_a_feed_skips_an_ingest_into_another_keyspace() -> None:
     with opened(MemoryFileSystem()) as db:
         feed = db.watch(timeout_s=0.1)
-        assert db.store.ingest(0x7A, [(b"a", b"1")]) == 1
+        assert db.ingest(0x7A, [(b"a", b"1")]) == 1
         db.kv.put(b"b", b"2")
         assert batches(feed) == [(b"b",)]
         assert list(db.kv.scan()) == [(b"b", b"2")]
@@ -469,8 +476,8 @@ def test_a_token_too_old_is_refused_not_skipped() -> None:
     """No feed was open, and history is gone: the feed cannot tell what was overwritten, so it must say so."""
     with opened(MemoryFileSystem(), retention_s=0, durability="none") as db:
         db.kv.put(b"a", b"1")
-        token = db.timestamp
-        db.ingest([(b"b", b"2")])
+        token = db.now()
+        db.ingest(KV_PREFIX, [(b"b", b"2")])
         time.sleep(0.05)  # history ends with the millisecond before the last one
         db.kv.put(b"b", b"3")
         time.sleep(0.05)
@@ -512,7 +519,7 @@ def crash_points(partitions: int, stride: int, first: int) -> int:
 
     disk.before_operation = look
     try:
-        assert db.ingest(pairs) == len(pairs)
+        assert db.ingest(KV_PREFIX, pairs) == len(pairs)
         allowed[:] = [new, new | {b"later": b"1"}]
         db.kv.put(b"later", b"1")
     finally:
@@ -548,13 +555,13 @@ def test_a_manifest_that_cannot_be_written(operation: str) -> None:
     db.flush()
     disk.fail(operation, "MANIFEST")
     with pytest.raises(StorageError):
-        db.ingest([(b"a", b"new"), (b"b", b"1")])
+        db.ingest(KV_PREFIX, [(b"a", b"new"), (b"b", b"1")])
     assert db.kv.get(b"a") == b"old"
     for mode in ("lost", "kept", "torn"):
         with opened(memory.crash_image(mode, 3)) as crashed:  # type: ignore[arg-type]
             assert dict(crashed.kv.scan()) == {b"a": b"old"}
     db.kv.put(b"c", b"1")
-    assert db.ingest([(b"a", b"newer"), (b"b", b"2")]) == 2
+    assert db.ingest(KV_PREFIX, [(b"a", b"newer"), (b"b", b"2")]) == 2
     assert dict(db.kv.scan()) == {b"a": b"newer", b"b": b"2", b"c": b"1"}
     db.close()
     with opened(disk) as db:
@@ -562,13 +569,17 @@ def test_a_manifest_that_cannot_be_written(operation: str) -> None:
         db.verify()
 
 
-def commit_spilled(db: Database, pairs: list[tuple[bytes, bytes]]) -> None:
+def ingest(db: Store, pairs: list[tuple[bytes, bytes]]) -> None:
+    db.ingest(KV_PREFIX, pairs)
+
+
+def commit_spilled(db: Store, pairs: list[tuple[bytes, bytes]]) -> None:
     with db.transaction() as txn:
         for pair in pairs:
             txn.kv.put(*pair)
 
 
-@pytest.mark.parametrize("add", [Database.ingest, commit_spilled])
+@pytest.mark.parametrize("add", [ingest, commit_spilled])
 def test_an_edit_that_cannot_be_synced_or_withdrawn_says_commit_unknown(add: Any) -> None:
     memory = MemoryFileSystem()
     disk, pairs = FaultyFileSystem(memory), [(key(number), b"x" * 60) for number in range(5000)]
@@ -594,9 +605,9 @@ def test_a_disk_that_is_full_at_the_manifest_adds_nothing_and_writing_resumes() 
         disk.fail("pwrite", "MANIFEST", errno=errno.ENOSPC, count=None, short_write=True)
         for _ in range(2):  # the second begins a new manifest
             with pytest.raises(DiskFull):
-                db.ingest([(b"a", b"1")])
+                db.ingest(KV_PREFIX, [(b"a", b"1")])
         disk.heal()
-        db.ingest([(b"b", b"2")])
+        db.ingest(KV_PREFIX, [(b"b", b"2")])
         assert list(db.kv.scan()) == [(b"b", b"2")]
 
 
@@ -607,9 +618,9 @@ def test_a_full_disk_adds_nothing() -> None:
         db.kv.put(b"a", b"1")
         disk.fail("pwrite", ".table", errno=errno.ENOSPC, count=None)
         with pytest.raises(DiskFull):
-            db.ingest(some_pairs(range(100)))
+            db.ingest(KV_PREFIX, some_pairs(range(100)))
         disk.heal()
         assert not tables(memory)
         assert list(db.kv.scan()) == [(b"a", b"1")]
         db.kv.put(b"b", b"2")  # writers are not left waiting
-        assert db.ingest(some_pairs(range(100))) == 100
+        assert db.ingest(KV_PREFIX, some_pairs(range(100))) == 100

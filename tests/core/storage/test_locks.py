@@ -15,9 +15,6 @@ import pytest
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks import LockTable, Mode, Owner
 from phantomdb.core.storage.locks import table as table_module
-from phantomdb.core.support import stopping
-from phantomdb.query.errors import StatementCancelled, StatementTimeout
-from phantomdb.query.support.cancellation import Cancellation
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.variants("workers")
@@ -441,23 +438,3 @@ def work_beside_a_crowd(size: int) -> list[int]:
 
 def test_to_ask_to_give_up_and_to_release_cost_the_same_in_any_crowd() -> None:
     assert work_beside_a_crowd(30) == work_beside_a_crowd(3)
-
-
-@pytest.mark.parametrize("timeout_s", [None, 0.01])
-def test_a_waiter_stops_without_polling(monkeypatch: pytest.MonkeyPatch, timeout_s: float | None) -> None:
-    monkeypatch.setattr(table_module, "CHECK_S", 10 * LONG_S)
-    monkeypatch.setattr(table_module, "LONGEST_CHECK_S", 10 * LONG_S)
-    table, running = LockTable(), Cancellation(timeout_s)
-    take(table, Owner(1), b"k", 0)
-
-    class Stoppable(Attempt):
-        def run(self) -> None:
-            stopping.thread.check = running.check
-            super().run()
-
-    attempt = Stoppable(table, Owner(2), b"k", 10 * LONG_S)
-    if timeout_s is None:
-        waiting(table, b"k")
-        running.cancel()
-    assert type(attempt.finish()) is (StatementCancelled if timeout_s is None else StatementTimeout)
-    assert not table.waiter_count(("row", b"k"))

@@ -11,13 +11,13 @@ from typing import Any
 
 import pytest
 
-import phantomdb
+from phantomdb.core.storage.store import Store
 
 MIB = 1 << 20
 KEYS = [b"%06d" % number for number in range(20_000)]
 
 
-def block_reads(db: phantomdb.Database) -> int:
+def block_reads(db: Store) -> int:
     count = db.stats()["block_reads"]
     assert isinstance(count, int)
     return count
@@ -68,17 +68,18 @@ def test_the_cache_borrows_what_memtables_do_not_use(opened: Any) -> None:
 
 PROGRAM = """
 import gc, json, random, sys
-import phantomdb
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 def memory(field):
     with open("/proc/self/status") as status:
         return next(int(line.split()[1]) for line in status if line.startswith(field)) << 10
 options = json.loads(sys.argv[2])
 values = [random.Random(number).randbytes(100) for number in range(1000)]
-with phantomdb.open(sys.argv[1] + "/first", **options) as db:
+with Store.open(sys.argv[1] + "/first", Options(**options)) as db:
     db.kv.put(b"a", b"b")                                         # everything is imported
 gc.collect()
 base = memory("VmRSS")                                            # the peak of the imports is far below the bound
-with phantomdb.open(sys.argv[1] + "/db", **options) as db:
+with Store.open(sys.argv[1] + "/db", Options(**options)) as db:
     for number in range(0, 1_000_000, 100):
         db.kv.write([(b"%016d" % (item * 7_368_787 % 1_000_003), values[item % 1000])
                      for item in range(number, number + 100)])

@@ -12,11 +12,8 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.options import Options
-from phantomdb.server import ServerOptions
+from tests.support.options import bounded, check_bound
 
-BOUNDED = [
-    (kind, item) for kind in (Options, ServerOptions) for item in dataclasses.fields(kind) if "low" in item.metadata
-]
 # Others that must follow for the three level-0 counts to stay in order.
 COMPANIONS: dict[tuple[str, str], dict[str, Any]] = {
     ("level0_compaction_count", "high"): {"level0_slowdown_count": 1000, "level0_stop_count": 1001},
@@ -37,16 +34,10 @@ def test_defaults_are_the_promised_ones() -> None:
     assert (options.level_count, options.level_ratio, options.table_bytes, options.retention_s) == (7, 10, 16 << 20, 60)
 
 
-@pytest.mark.parametrize(("kind", "item"), BOUNDED, ids=lambda value: getattr(value, "name", ""))
+@pytest.mark.parametrize("item", bounded(Options), ids=lambda item: item.name)
 @pytest.mark.parametrize("side", ["low", "high"])
-def test_a_value_beyond_a_bound_is_refused_by_name(kind: type[Any], item: dataclasses.Field[Any], side: str) -> None:
-    bound = item.metadata[side]
-    kind(**{item.name: bound, **COMPANIONS.get((item.name, side), {})})
-    beyond = bound - 1 if side == "low" else bound + max(1, bound * 1e-9 if isinstance(bound, float) else 1)
-    with pytest.raises(InvalidArgument) as caught:
-        kind(**{item.name: beyond})
-    assert item.name in str(caught.value)
-    assert f"{bound:,}" in str(caught.value)
+def test_a_value_beyond_a_bound_is_refused_by_name(item: dataclasses.Field[Any], side: str) -> None:
+    check_bound(Options, item, side, **COMPANIONS.get((item.name, side), {}))
 
 
 @pytest.mark.parametrize(

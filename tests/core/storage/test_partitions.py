@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-import phantomdb
 from phantomdb.core._ext.storage.hashing import hash_prefix_of
 from phantomdb.core.storage import picker
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.embedded.database import Database
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 
 OPTIONS: dict[str, Any] = {
     "memtable_bytes": 256 << 10,
@@ -20,9 +20,8 @@ OPTIONS: dict[str, Any] = {
 }
 
 
-def compact_one(db: Database, partition: int) -> None:
+def compact_one(store: Store, partition: int) -> None:
     """Merges everything in one partition, as the background does when only that one is due."""
-    store = db.store
     with store.mutex:
         job = picker.pick_full(
             partition,
@@ -40,7 +39,7 @@ def test_a_range_delete_hides_only_what_is_older_in_every_partition() -> None:
     """Each partition has the range delete. One that merges it away must not make its newer pairs look older than the
     others' copies of it, whether these are in tables or still in memory."""
     for flushed in (True, False):
-        with phantomdb.open("/db", file_system=MemoryFileSystem(), partitions=4, **OPTIONS) as db:
+        with Store.open("/db", Options(file_system=MemoryFileSystem(), partitions=4, **OPTIONS)) as db:
             keys = [b"%04d" % number for number in range(100)]
             for key in keys:
                 db.kv.put(key, b"old")
@@ -51,8 +50,8 @@ def test_a_range_delete_hides_only_what_is_older_in_every_partition() -> None:
             if flushed:
                 db.flush()
             else:
-                db.store.control.rotate_memtable(2)
-                db.store.background.flush_all()
+                db.control.rotate_memtable(2)
+                db.background.flush_all()
             compact_one(db, 2)
             assert any(hash_prefix_of(key) * 4 >> 16 == 2 for key in keys[40:60])
             assert dict(db.kv.scan()) == expected

@@ -7,8 +7,10 @@ from random import Random
 
 import pytest
 
-import phantomdb
+from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.storage.filesystems import MemoryFileSystem
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 
 KEYS = [b"%02d" % number for number in range(60)]
 
@@ -17,7 +19,9 @@ KEYS = [b"%02d" % number for number in range(60)]
 @pytest.mark.parametrize("seed", range(8))
 def test_reads_are_right_while_partitions_are_flushed_at_different_times(seed: int) -> None:
     random, rows = Random(seed), dict[bytes, bytes]()
-    with phantomdb.open("/db", file_system=MemoryFileSystem(), partitions=4, durability="none", retention_s=0) as db:
+    with Store.open(
+        "/db", Options(file_system=MemoryFileSystem(), partitions=4, durability="none", retention_s=0)
+    ) as db:
         for step in range(150):
             with db.transaction() as transaction:
                 for _ in range(random.randrange(3)):  # ranges repeat, and share a timestamp or a bound
@@ -27,7 +31,7 @@ def test_reads_are_right_while_partitions_are_flushed_at_different_times(seed: i
             for key in random.sample(KEYS, 10):
                 db.kv.put(key, rows.setdefault(key, b"%d" % step))
             for partition in random.sample(range(4), random.choice([0, 0, 1, 4])):
-                db.store.control.rotate_memtable(partition)
+                db.control.rotate_memtable(partition)
             if step % 25 == 24:
                 db.flush()
             assert dict(db.kv.scan()) == rows
@@ -39,7 +43,7 @@ def test_reads_are_right_while_partitions_are_flushed_at_different_times(seed: i
 def test_each_snapshot_finds_its_own_among_hundreds(bounds: int, flushes: bool) -> None:
     random, rows, past = Random(bounds), dict[bytes, bytes](), []
     edges, changed = sorted(random.sample(KEYS, bounds)), dict.fromkeys(KEYS, 0)
-    with phantomdb.open("/db", file_system=MemoryFileSystem(), partitions=2) as db, ExitStack() as stack:
+    with Store.open("/db", Options(file_system=MemoryFileSystem(), partitions=2)) as db, ExitStack() as stack:
         for step in range(1, 300):
             first = random.randrange(bounds - 1)
             start, stop = edges[first], edges[min(first + random.choice([1, 1, 2, 30]), bounds - 1)]
@@ -69,19 +73,19 @@ def numbered(number: int) -> bytes:
 def test_a_queue_is_trimmed_by_tens_of_thousands_of_ranges(shape: str) -> None:
     """This would take minutes if a read, a flush or a compaction compared each key with each tombstone."""
     count, is_reverse = 20_000, shape == "to the end"
-    with phantomdb.open("/db", file_system=MemoryFileSystem(can_crash=False), durability="none") as db:
+    with Store.open("/db", Options(file_system=MemoryFileSystem(can_crash=False), durability="none")) as db:
         past = {}
         for step in range(count):
             job = numbered(number := count - step if is_reverse else step)
             db.kv.put(job, b"job")
             assert list(db.kv.scan(reverse=is_reverse, limit=1)) == [(job, b"job")]
             if step % 4500 == 0:
-                past[job] = db.kv.snapshot()
+                past[job] = db.snapshot()
             start = numbered(0) if shape == "from the start" else job
             db.kv.delete_range(start, None if is_reverse else numbered(number + 1))
             if step == count // 2:
                 db.flush()
-        db.kv.compact()
+        db.compact()
         assert list(db.kv.scan()) == []
         for job, snapshot in past.items():
             with snapshot:
@@ -90,7 +94,7 @@ def test_a_queue_is_trimmed_by_tens_of_thousands_of_ranges(shape: str) -> None:
 
 @pytest.mark.parametrize("seed", range(4))
 def test_a_transaction_reads_through_hundreds_of_its_own_and_of_committed_ones(seed: int) -> None:
-    def change(keys: phantomdb.KeySpace) -> None:
+    def change(keys: KeySpace) -> None:
         first = random.randrange(len(KEYS) - 1)
         start, stop = KEYS[first], KEYS[min(first + random.choice([1, 2, 9]), len(KEYS) - 1)]
         keys.delete_range(start, stop)
@@ -100,7 +104,7 @@ def test_a_transaction_reads_through_hundreds_of_its_own_and_of_committed_ones(s
             keys.put(key, rows.setdefault(key, random.randbytes(4)))
 
     random, rows = Random(seed), dict[bytes, bytes]()
-    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
+    with Store.open("/db", Options(file_system=MemoryFileSystem(), durability="none")) as db:
         for _ in range(100):
             change(db.kv)
         with db.transaction() as transaction:
@@ -112,11 +116,11 @@ def test_a_transaction_reads_through_hundreds_of_its_own_and_of_committed_ones(s
 
 
 def test_a_table_is_not_rewritten_for_each_tombstone_that_expires() -> None:
-    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
+    with Store.open("/db", Options(file_system=MemoryFileSystem(), durability="none")) as db:
         timestamps = []
         for number in range(64):
             db.kv.delete_range(numbered(0), numbered(number + 1))
-            timestamps.append(db.store.engine.visible_timestamp)
+            timestamps.append(db.engine.visible_timestamp)
         db.flush()
-        (table,) = db.store.tree.tables()
-        assert [db.store.background._is_expired(table, ts) for ts in timestamps] == [False] * 3 + [True] * 61
+        (table,) = db.tree.tables()
+        assert [db.background._is_expired(table, ts) for ts in timestamps] == [False] * 3 + [True] * 61

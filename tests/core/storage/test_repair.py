@@ -13,6 +13,7 @@ from phantomdb.core._ext.storage.sstable.writer import write_table
 from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.filesystems import MemoryFileSystem
+from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.manifest import Manifest
 from phantomdb.core.storage.repair import repair
 from phantomdb.core.storage.salvage import DamagedTable, RepairReport
@@ -136,7 +137,7 @@ def test_a_manifest_damaged_in_the_middle_still_helps(partitions: int) -> None:
     assert report.manifest == "salvaged"
     assert set(state) <= set(found)
     with opened(disk) as db:
-        assert len(db.store.tree.partitions) == partitions
+        assert len(db.tree.partitions) == partitions
 
 
 def test_what_whole_records_of_the_manifest_say_is_not_forgotten() -> None:
@@ -150,13 +151,13 @@ def test_what_whole_records_of_the_manifest_say_is_not_forgotten() -> None:
         reader = db.kv.scan()
         next(reader)  # keeps its tables
         db.kv.delete(b"deleted")
-        db.ingest([(b"ingested", b"new")])
+        db.ingest(KV_PREFIX, [(b"ingested", b"new")])
         time.sleep(0.02)  # history ends in an earlier millisecond
         db.kv.put(b"last", b"1")
         db.compact()
-        assert {table.max_ts for table in db.store.tree.tables()} == {0}
+        assert {table.max_ts for table in db.tree.tables()} == {0}
         image = disk.crash_image("kept")
-        assert len(files_of(image, ".table")) > len(list(db.store.tree.tables()))
+        assert len(files_of(image, ".table")) > len(list(db.tree.tables()))
         assert any(b"old" in read(image, f"/db/{name}") for name in files_of(image, ".log"))
         del reader
     image.flip_bit(f"/db/{files_of(image, 'MANIFEST')[0]}", 0)

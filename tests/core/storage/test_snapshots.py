@@ -14,7 +14,7 @@ from tests.support.storage.disks import opened
 
 def test_a_commit_and_a_flush_while_the_snapshot_is_opened(monkeypatch: pytest.MonkeyPatch) -> None:
     with opened(MemoryFileSystem()) as db:
-        keys, values = KeySpace(db.store.engine, 1), [b"third", b"second"]
+        keys, values = KeySpace(db.engine, 1), [b"third", b"second"]
         keys.put(b"key", b"first")
 
         def overtaken(engine: Engine, prefix: int) -> KeySpace:
@@ -27,5 +27,5 @@ def test_a_commit_and_a_flush_while_the_snapshot_is_opened(monkeypatch: pytest.M
             return KeySpace(engine, prefix)
 
         monkeypatch.setattr(snapshots, "KeySpace", overtaken)
-        with snapshots.local_snapshot(db.store.engine, 1) as snapshot:
+        with snapshots.local_snapshot(db.engine, 1) as snapshot:
             assert snapshot.get(b"key") == b"third"

@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
-import phantomdb
-from phantomdb.backups.point_in_time import restore_as_of
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.storage.options import STORED, Options
 from phantomdb.core.storage.repair import repair
+from phantomdb.core.storage.store import Store
 from phantomdb.core.support import machine
 
 MIB = 1 << 20
@@ -32,13 +28,9 @@ NAMED = {
 
 
 def stored(folder: Path, **options: object) -> dict[str, object]:
-    with phantomdb.open(folder, **options) as db:
+    with Store.open(folder, Options(**options)) as db:
         assert db.stats()["options"] == {name: getattr(db.options, name) for name in STORED}
         return dict(db.stats()["options"])
-
-
-def command(*words: object) -> None:
-    subprocess.run([sys.executable, "-m", "phantomdb.cli", *map(str, words)], check=True, capture_output=True)
 
 
 def test_named_options_stay_until_they_are_named_again(tmp_path: Path) -> None:
@@ -53,27 +45,14 @@ def test_a_database_whose_options_nobody_named_has_no_file_for_them(tmp_path: Pa
 
 
 def test_compaction_without_options_keeps_the_history(tmp_path: Path) -> None:
-    with phantomdb.open(tmp_path, retention_s=86400) as db:
+    with Store.open(tmp_path, Options(retention_s=86400)) as db:
         db.kv.put(b"price", b"10")
-        then = db.timestamp
+        then = db.now()
         db.kv.put(b"price", b"99")
-    with phantomdb.open(tmp_path) as db:
+    with Store.open(tmp_path) as db:
         db.compact()
         assert db.stats()["oldest_readable_ts"] < then - (3600_000 << 18)
-        assert db.kv.snapshot(then).get(b"price") == b"10"
-
-
-@pytest.mark.slow
-@pytest.mark.heavy
-def test_copies_and_commands_keep_stored_options(tmp_path: Path) -> None:
-    with phantomdb.open(tmp_path / "data", **NAMED) as db:
-        db.kv.put(b"a", b"1")
-        restore_as_of(db, tmp_path / "earlier", db.timestamp)
-    command("shell", tmp_path / "data", "-c", "CREATE TABLE item (id integer)")
-    command("backup", tmp_path / "data", tmp_path / "backup")
-    command("restore", tmp_path / "backup", tmp_path / "restored")
-    for name in ("data", "earlier", "backup", "restored"):
-        assert stored(tmp_path / name) == NAMED
+        assert db.snapshot(then).get(b"price") == b"10"
 
 
 def test_a_reader_stores_nothing(tmp_path: Path) -> None:
@@ -85,23 +64,15 @@ def test_a_reader_stores_nothing(tmp_path: Path) -> None:
 
 def test_levels_that_were_added_are_there_at_the_next_opening(tmp_path: Path) -> None:
     stored(tmp_path)
-    with phantomdb.open(tmp_path, level_count=12) as db:
+    with Store.open(tmp_path, Options(level_count=12)) as db:
         db.kv.put(b"a", b"1")
         db.compact()
     with pytest.raises(InvalidArgument, match="level_count must be at least 12"):
         stored(tmp_path, level_count=7, retention_s=1)
     assert stored(tmp_path)["retention_s"] == 60  # a refused opening stores nothing
     (tmp_path / "OPTIONS").unlink()  # as an earlier release has left it
-    with phantomdb.open(tmp_path) as db:
+    with Store.open(tmp_path) as db:
         assert (db.options.level_count, db.kv.get(b"a")) == (12, b"1")
-
-
-def test_a_second_open_may_name_what_is_stored(tmp_path: Path) -> None:
-    stored(tmp_path, retention_s=500)
-    with phantomdb.open(tmp_path):
-        assert stored(tmp_path, retention_s=500)["retention_s"] == 500
-        with pytest.raises(InvalidArgument, match="other options"):
-            phantomdb.open(tmp_path, retention_s=60.0)
 
 
 def test_a_damaged_options_file_is_named_and_repair_resets_it(tmp_path: Path) -> None:
@@ -109,7 +80,7 @@ def test_a_damaged_options_file_is_named_and_repair_resets_it(tmp_path: Path) ->
     file = tmp_path / "OPTIONS"
     file.write_bytes(file.read_bytes().replace(b"86400", b"16400"))
     with pytest.raises(CorruptionError, match="OPTIONS"):
-        phantomdb.open(tmp_path)
+        Store.open(tmp_path)
     assert [report.name for report in repair(tmp_path).files] == ["OPTIONS"]
     assert stored(tmp_path)["retention_s"] == 60
 
@@ -150,7 +121,7 @@ def test_default_budgets_follow_cgroup_limits(
     monkeypatch.setattr(machine, "OWN_GROUPS", str(tmp_path / "own"))
     monkeypatch.setattr(machine, "GROUPS", str(tmp_path))
     assert (machine.memory_bytes(), machine.processor_count()) == (512 * MIB, 1)
-    with phantomdb.open(":memory:") as db:
+    with Store.open(":memory:") as db:
         budgets = [
             db.options.memtable_bytes,
             db.options.block_cache_bytes,
@@ -158,18 +129,9 @@ def test_default_budgets_follow_cgroup_limits(
             db.options.query_memory_bytes,
         ]
         assert 250 * MIB < sum(budgets) <= 256 * MIB
-    with phantomdb.open(":memory:", block_cache_bytes=256 * MIB) as db:
+    with Store.open(":memory:", Options(block_cache_bytes=256 * MIB)) as db:
         assert db.options.block_cache_bytes == 256 * MIB
 
 
 def test_much_memory_leaves_the_budgets_as_declared() -> None:
     assert Options().resolved({}, 8 << 30) == Options()
-
-
-def test_queries_run_where_the_system_has_no_temporary_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("TMPDIR", str(tmp_path / "missing"))
-    with phantomdb.open(tmp_path / "data") as db:
-        assert db.options.temporary_folder == os.fspath(tmp_path / "data")
-        db.sql("SET phantomdb.executor = 'vector'")
-        assert db.sql("SELECT count(*) FROM generate_series(1, 10)").fetchall() == [(10,)]
-    assert not list((tmp_path / "data").glob("phantomdb-*"))

@@ -7,17 +7,18 @@ from collections.abc import Callable
 
 import pytest
 
-import phantomdb
 from phantomdb.core.errors import InvalidArgument, RetryableConflict
+from phantomdb.core.storage.store import Store
+from phantomdb.core.storage.transactions import KeyTransaction
 from tests.support.blocks import outside
 
-Opener = Callable[..., phantomdb.Database]
+Opener = Callable[..., Store]
 
 
-def test_run_retries_and_returns(db: phantomdb.Database) -> None:
+def test_run_retries_and_returns(db: Store) -> None:
     attempts = []
 
-    def function(txn: phantomdb.Transaction) -> str:
+    def function(txn: KeyTransaction) -> str:
         attempts.append(txn)
         txn.kv.put(b"a", (txn.kv.get(b"a") or b"") + b"x")
         if len(attempts) < 4:
@@ -31,8 +32,8 @@ def test_run_retries_and_returns(db: phantomdb.Database) -> None:
     assert len({txn.age for txn in attempts}) == 1  # it kept its rank
 
 
-def test_run_gives_up_after_its_time(db: phantomdb.Database) -> None:
-    def function(txn: phantomdb.Transaction) -> None:
+def test_run_gives_up_after_its_time(db: Store) -> None:
+    def function(txn: KeyTransaction) -> None:
         txn.kv.put(b"a", (txn.kv.get(b"a") or b"") + b"x")
         outside(db.kv.put, b"a", b"")
 
@@ -42,10 +43,10 @@ def test_run_gives_up_after_its_time(db: phantomdb.Database) -> None:
     assert 1 <= len(tries) <= 4
 
 
-def test_run_does_not_hide_other_errors(db: phantomdb.Database) -> None:
+def test_run_does_not_hide_other_errors(db: Store) -> None:
     calls = 0
 
-    def function(txn: phantomdb.Transaction) -> None:
+    def function(txn: KeyTransaction) -> None:
         nonlocal calls
         calls += 1
         txn.kv.put(b"a", b"1")
@@ -57,13 +58,13 @@ def test_run_does_not_hide_other_errors(db: phantomdb.Database) -> None:
     assert db.kv.get(b"a") is None
 
 
-def test_an_unknown_isolation_level_is_refused(db: phantomdb.Database) -> None:
+def test_an_unknown_isolation_level_is_refused(db: Store) -> None:
     for wrong in ("read uncommitted", None, 5):
         with pytest.raises(InvalidArgument):
             db.transaction(isolation=wrong)  # type: ignore[arg-type]
 
 
-def test_a_savepoint_undoes_only_its_block(db: phantomdb.Database) -> None:
+def test_a_savepoint_undoes_only_its_block(db: Store) -> None:
     db.kv.write([(b"a", b"0"), (b"z", b"0")])
     with db.transaction() as txn:
         txn.kv.put(b"a", b"1")
@@ -82,7 +83,7 @@ def test_a_savepoint_undoes_only_its_block(db: phantomdb.Database) -> None:
     assert list(db.kv.scan()) == [(b"a", b"1"), (b"c", b"3"), (b"z", b"0")]
 
 
-def test_own_writes_leaves_out_what_was_rolled_back(db: phantomdb.Database) -> None:
+def test_own_writes_leaves_out_what_was_rolled_back(db: Store) -> None:
     with db.transaction() as txn:
         txn.kv.put(b"a", b"stays")
         with pytest.raises(KeyError), txn.savepoint():
@@ -92,7 +93,7 @@ def test_own_writes_leaves_out_what_was_rolled_back(db: phantomdb.Database) -> N
         assert txn.kv.own_writes() == [(b"a", b"stays")]
 
 
-def test_a_savepoint_passes_errors_on_after_its_transaction_ended(db: phantomdb.Database) -> None:
+def test_a_savepoint_passes_errors_on_after_its_transaction_ended(db: Store) -> None:
     txn = db.transaction()
     with pytest.raises(KeyError), txn.savepoint():
         txn.rollback()
@@ -102,7 +103,7 @@ def test_a_savepoint_passes_errors_on_after_its_transaction_ended(db: phantomdb.
         raise KeyError
 
 
-def test_a_transaction_nobody_holds_is_rolled_back(db: phantomdb.Database) -> None:
+def test_a_transaction_nobody_holds_is_rolled_back(db: Store) -> None:
     txn = db.transaction()
     txn.kv.get_for_update(b"a")
     txn.kv.put(b"a", b"1" * 1000)
@@ -113,7 +114,7 @@ def test_a_transaction_nobody_holds_is_rolled_back(db: phantomdb.Database) -> No
         assert txn.kv.get_for_update(b"a", timeout_s=0.1) is None
 
 
-def test_own_writes_are_read(db: phantomdb.Database) -> None:
+def test_own_writes_are_read(db: Store) -> None:
     db.kv.write([(b"%d" % number, b"old") for number in range(6)])
     txn = db.transaction()
     txn.kv.delete(b"1")

@@ -8,22 +8,23 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-import phantomdb
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.embedded.database import Database
+from phantomdb.core.storage.limits import KV_PREFIX
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 
 COUNT = 1500  # more than a scan must read to leave a watermark
 
 
-def opened(**options: Any) -> Database:
-    return phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none", **options)
+def opened(**options: Any) -> Store:
+    return Store.open("/db", Options(file_system=MemoryFileSystem(), durability="none", **options))
 
 
 def rows(value: bytes, numbers: range = range(COUNT)) -> dict[bytes, bytes]:
     return {b"%05d" % number: value for number in numbers}
 
 
-def write_table(db: Database, changes: Any) -> None:
+def write_table(db: Store, changes: Any) -> None:
     db.kv.write(changes)
     db.flush()
 
@@ -49,7 +50,7 @@ def test_a_row_whose_deletion_is_left_out_stays_deleted() -> None:
         db.kv.put(b"z", b"old")
         db.compact()
         write_table(db, {b"z": None})
-        db.ingest(rows(b"a").items())
+        db.ingest(KV_PREFIX, rows(b"a").items())
         for _ in range(2):
             assert dict(db.kv.scan()) == rows(b"a")
 
@@ -57,7 +58,7 @@ def test_a_row_whose_deletion_is_left_out_stays_deleted() -> None:
 def test_older_snapshots_and_wider_ranges_see_older_rows() -> None:
     with opened() as db:
         write_table(db, {**rows(b"a"), b"z": b"a"})
-        with db.kv.snapshot() as old:
+        with db.snapshot() as old:
             write_table(db, rows(b"b"))
             assert dict(db.kv.scan(b"0", b"9")) == rows(b"b")
             assert dict(old.scan(b"0", b"9")) == rows(b"a")
@@ -109,7 +110,7 @@ def test_any_history_equals_a_dictionary(actions: list[tuple[str, int]], partiti
             value, key = b"%d" % step, b"%05d" % (number * 550)
             if action in ("replace", "load"):
                 changes = rows(value, range(COUNT + 100 * number))
-                db.kv.write(changes) if action == "replace" else db.ingest(changes.items())
+                db.kv.write(changes) if action == "replace" else db.ingest(KV_PREFIX, changes.items())
                 model |= changes
             elif action == "put":
                 db.kv.put(key, value)
@@ -121,7 +122,7 @@ def test_any_history_equals_a_dictionary(actions: list[tuple[str, int]], partiti
                 db.kv.delete_range(b"%05d" % COUNT, b"9")
                 model = {key: value for key, value in model.items() if key < b"%05d" % COUNT}
             elif action == "snapshot":
-                snapshots.append((db.kv.snapshot(), dict(model)))
+                snapshots.append((db.snapshot(), dict(model)))
             elif action == "own":
                 txn = db.transaction()
                 txn.kv.put(key, value)

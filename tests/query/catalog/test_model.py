@@ -29,7 +29,7 @@ from phantomdb.query.catalog.sequences import SequenceStore
 from phantomdb.query.catalog.storage import CatalogCache
 from phantomdb.query.errors import QueryError
 from phantomdb.query.values import INT
-from tests.support.storage import disks
+from tests.support.storage import databases
 
 pytestmark = pytest.mark.slow
 
@@ -230,7 +230,7 @@ ends = st.lists(st.sampled_from(["commit", "commit", "rollback", "reopen"]), min
 
 def opened(disk: MemoryFileSystem) -> tuple[phantomdb.Database, CatalogCache]:
     with mock.patch("phantomdb.embedded.instance.needs_upkeep", return_value=False):  # nobody builds the indexes
-        db = disks.opened(disk)
+        db = databases.opened(disk)
     return db, CatalogCache(db.store, SequenceStore(db.store).new_id)
 
 

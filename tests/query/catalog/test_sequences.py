@@ -20,7 +20,7 @@ from phantomdb.query.catalog.keys import CATALOG_PREFIX, counter_key
 from phantomdb.query.catalog.objects import Sequence
 from phantomdb.query.catalog.sequences import BLOCK, ROW_ID_BLOCK, SequenceStore
 from phantomdb.query.errors import NumericValueOutOfRange, SequenceLimit, UndefinedTable
-from tests.support.storage import disks
+from tests.support.storage import databases
 
 pytestmark = pytest.mark.variants("workers")
 
@@ -204,7 +204,7 @@ def test_one_thread_reserves_at_a_time(db: phantomdb.Database, monkeypatch: pyte
 def test_no_value_is_given_out_twice_across_crashes(steps: list[tuple[str, int]]) -> None:
     """A crash is a copy of the disk without what was not synced; the database is opened again on it."""
     disk = MemoryFileSystem()
-    db = disks.opened(disk)
+    db = databases.opened(disk)
     store = counters(db)
     seen: dict[str, set[int]] = {"take": set(), "rows": set(), "id": set()}
     for step, count in steps:
@@ -213,7 +213,7 @@ def test_no_value_is_given_out_twice_across_crashes(steps: list[tuple[str, int]]
                 store.give_back()
                 db.close()
             old, disk = db, disk.crash_image("torn", seed=count) if step == "crash" else disk
-            db = disks.opened(disk)
+            db = databases.opened(disk)
             store = counters(db)
             old.close()
             continue

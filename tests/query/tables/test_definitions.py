@@ -15,7 +15,7 @@ from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.query.errors import UndefinedColumn, UndefinedTable
 from tests.support.blocks import outside
-from tests.support.storage import disks
+from tests.support.storage import databases, disks
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -183,7 +183,7 @@ def test_background_compaction_frees_the_space_of_a_dropped_table(opened: Any) -
     db.compact()
     db.sql("DROP TABLE t")
     db.flush()
-    disks.settle(db)
+    disks.settle(db.store)
     assert stored_entries(db) <= 20
 
 
@@ -195,7 +195,7 @@ def test_large_values_of_a_dropped_table_go_too(opened: Any) -> None:
     assert db.stats()["value_bytes"] > 400_000
     db.sql("DROP TABLE t")
     db.compact()
-    disks.settle(db)
+    disks.settle(db.store)
     assert db.stats()["value_bytes"] < 100_000
 
 
@@ -237,7 +237,7 @@ def images(disk: MemoryFileSystem) -> Iterator[MemoryFileSystem]:
 def test_ids_are_not_given_out_again() -> None:
     """Not after a drop, a rollback, closing, or a crash. A row of an older table would be one of the new one."""
     disk = MemoryFileSystem()
-    db = disks.opened(disk)
+    db = databases.opened(disk)
     seen: set[int] = set()
     for _ in range(3):
         for number in range(20):
@@ -256,13 +256,13 @@ def test_ids_are_not_given_out_again() -> None:
             db.sql(f"DROP TABLE t{number}")
         assert row_count(db) == 0
         for image in images(disk):
-            with disks.opened(image) as crashed:
+            with databases.opened(image) as crashed:
                 crashed.sql("CREATE TABLE t (a serial, b int UNIQUE)")
                 assert not (ids_of(crashed) - {1, 2}) & seen
                 assert crashed.sql("SELECT * FROM t").fetchall() == []
                 assert row_count(crashed) == 0
         db.close()
-        db = disks.opened(disk)
+        db = databases.opened(disk)
     db.close()
 
 

@@ -23,7 +23,7 @@ from phantomdb.query.catalog.objects import Action, IndexColumn, IndexState
 from phantomdb.query.tables import sweep, upkeep, work
 from phantomdb.query.tables.sweep import Swept
 from phantomdb.query.values import DATE, INT, TIMESTAMP, TIMESTAMPTZ, Type
-from tests.support.storage import disks
+from tests.support.storage import databases
 from tests.support.tables.rows import House, call, column, literal, stored
 from tests.support.waiting import until
 
@@ -49,7 +49,7 @@ def stop_after(rows: int) -> Callable[[int], None]:
 
 @contextmanager
 def house_of(disk: Any, **options: Any) -> Iterator[House]:
-    with disks.opened(disk, durability="none", **options) as db:
+    with databases.opened(disk, durability="none", **options) as db:
         yield House(db)
 
 
@@ -62,7 +62,7 @@ def state(house: House, table: int, index: int) -> IndexState | None:
 
 def half_built(disk: MemoryFileSystem, *, is_unique: bool, rows: int = 40) -> tuple[phantomdb.Database, int, int]:
     """A database with an index of which 12 rows are done; (database, table, index)."""
-    db = disks.opened(disk)
+    db = databases.opened(disk)
     house = House(db)
     table = house.table("t", {"id": INT, "a": INT}, key=["id"])
     house.insert(table, *((n, n // 2 * 2 if is_unique and n > 30 else n) for n in range(rows)))
@@ -115,7 +115,7 @@ def test_every_crash_of_a_build_is_survived(monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(work, "BATCH_ROWS", 7)
     disk = MemoryFileSystem()
     images: list[MemoryFileSystem] = []
-    with disks.opened(disk, durability="none") as db:
+    with databases.opened(disk, durability="none") as db:
         house = House(db)
         table = house.table("t", {"id": INT, "a": INT}, key=["id"])
         house.insert(table, *((n, n % 5) for n in range(30)))

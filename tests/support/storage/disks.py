@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
-import phantomdb
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.embedded.database import Database
+from phantomdb.core.storage.limits import KV_PREFIX
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 
 SMALL: dict[str, Any] = {
     "memtable_bytes": 256 << 10,
@@ -26,8 +27,8 @@ PARTITIONS = pytest.mark.parametrize("partitions", [1, 4])
 State = dict[bytes, bytes]
 
 
-def opened(disk: Any, path: str = "/db", **options: Any) -> Database:
-    return phantomdb.open(path, file_system=disk, **{**SMALL, **options})
+def opened(disk: Any, path: str = "/db", **options: Any) -> Store:
+    return Store.open(path, Options(file_system=disk, **{**SMALL, **options}))
 
 
 def key(number: int) -> bytes:
@@ -59,15 +60,15 @@ def files_of(disk: MemoryFileSystem, suffix: str) -> list[str]:
     return sorted(found, key=lambda name: -size_of(disk, f"/db/{name}"))
 
 
-def settle(db: Database) -> None:
+def settle(db: Store) -> None:
     """Waits until no compaction is under way or due, and the tables it replaced are gone."""
-    background = db.store.background
+    background = db.background
     while True:
-        with db.store.mutex:
+        with db.mutex:
             if not background._busy and background._pick() is None:
                 break
         time.sleep(0.005)
-    db.store.drop_unused()
+    db.drop_unused()
 
 
 def build(partitions: int = 1, *, close: bool = False) -> tuple[MemoryFileSystem, State]:
@@ -79,7 +80,10 @@ def build(partitions: int = 1, *, close: bool = False) -> tuple[MemoryFileSystem
         db.kv.put(key(number), b"%d" % number * (40 if number % 3 == 0 else 1))
     db.kv.delete_range(key(100), key(120))
     db.compact()
-    db.ingest([(key(number), b"ingested%d" % number * (10 if number % 3 == 0 else 1)) for number in range(500, 700)])
+    db.ingest(
+        KV_PREFIX,
+        [(key(number), b"ingested%d" % number * (10 if number % 3 == 0 else 1)) for number in range(500, 700)],
+    )
     db.kv.put(key(5), b"flushed")
     db.kv.delete(key(6))
     db.kv.delete_range(key(200), key(210))
@@ -123,7 +127,7 @@ def spots(size: int, count: int) -> list[int]:
 def damages(disk: MemoryFileSystem, count: int) -> Iterator[tuple[str, int, MemoryFileSystem]]:
     """(name, offset, disk with one bit flipped there), over all files whose every byte matters."""
     with opened(disk.crash_image("kept")) as db:
-        tables = {f"{table.number:012d}.table" for table in db.store.tree.tables()}
+        tables = {f"{table.number:012d}.table" for table in db.tree.tables()}
     for name in disk.list_dir("/db"):
         if name in ("LOCK", "FORMAT") or (name.endswith(".table") and name not in tables):
             continue

@@ -24,9 +24,10 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-import phantomdb
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.embedded.database import Database
+from phantomdb.core.storage.limits import KV_PREFIX
+from phantomdb.core.storage.options import Options
+from phantomdb.core.storage.store import Store
 
 ROOT = "/db"
 COUNTER = b"#"
@@ -96,17 +97,17 @@ class Run:
     options: dict[str, Any]
     history: History
     random: random.Random
-    database: Database | None = None
+    database: Store | None = None
     # paths of finished or begun copies of the database -> (lowest, highest) state they may hold
     copies: dict[str, list[int]] = field(default_factory=dict)
 
     @property
-    def db(self) -> Database:
+    def db(self) -> Store:
         assert self.database is not None
         return self.database
 
-    def open(self) -> Database:
-        self.database = phantomdb.open(ROOT, file_system=self.disk, **self.options)
+    def open(self) -> Store:
+        self.database = Store.open(ROOT, Options(file_system=self.disk, **self.options))
         return self.database
 
     def write(self, pairs: Iterable[Pair]) -> None:
@@ -156,7 +157,7 @@ class Crash:
         return f"crash before operation {self.operation} ({self.name} {self.path}), image {self.mode} seed {self.seed}"
 
 
-def state_of(db: Database) -> State:
+def state_of(db: Store) -> State:
     """Everything in the database, read in all ways there are, which must agree."""
     rows = list(db.kv.scan())
     assert rows == sorted(rows)
@@ -186,7 +187,7 @@ def require_state(found: State, history: History, lowest: int, highest: int) -> 
 
 def check_image(image: MemoryFileSystem, options: dict[str, Any], history: History, lowest: int, highest: int) -> None:
     """Opens what a crash left, looks, writes on, and opens it again."""
-    db = phantomdb.open(ROOT, file_system=image, **options)
+    db = Store.open(ROOT, Options(file_system=image, **options))
     try:
         number = require_state(state_of(db), history, lowest, highest)
         expected = {**history.states[number], b"after": b"crash"}
@@ -195,7 +196,7 @@ def check_image(image: MemoryFileSystem, options: dict[str, Any], history: Histo
         db.verify()
     finally:
         db.close()
-    with phantomdb.open(ROOT, file_system=image, **options) as db:
+    with Store.open(ROOT, Options(file_system=image, **options)) as db:
         assert state_of(db) == expected
         if number % 2:  # what was deleted must not come back by merging
             db.compact()
@@ -254,7 +255,7 @@ def check_copies(image: MemoryFileSystem, run: Run, copies: dict[str, list[int]]
             assert not finished, f"the checkpoint {path} is gone"
             continue
         options = {**run.options, "create": False}
-        with phantomdb.open(path, file_system=image, **options) as db:
+        with Store.open(path, Options(file_system=image, **options)) as db:
             require_state(state_of(db), run.history, lowest, highest)
 
 
@@ -279,7 +280,7 @@ def check_recovery(
         again.flush()
         again.close()
     finally:
-        db.store.abandon()
+        db.abandon()
     watcher.finish()
 
 
@@ -309,7 +310,7 @@ def sweep(
             raise
     finally:
         if run.database is not None:
-            run.database.store.abandon()
+            run.database.abandon()
     watcher.finish()
     return watcher
 
@@ -396,7 +397,7 @@ def _reopening(run: Run) -> None:
         if step % 2:
             run.close()
         else:
-            run.db.store.abandon()  # as at the exit of the process: nothing is flushed
+            run.db.abandon()  # as at the exit of the process: nothing is flushed
         run.open()
 
 
@@ -418,7 +419,7 @@ def _ingestion(run: Run) -> None:
         for _ in range(3):
             run.write(run.some_pairs(4))
         with run.history.batch([(b"k%03d" % i, b"%d" % run.random.randrange(1000)) for i in range(0, 60, 3)]) as pairs:
-            run.db.ingest(sorted(pairs))
+            run.db.ingest(KV_PREFIX, sorted(pairs))
         run.history.made_durable()
 
 
