@@ -112,6 +112,13 @@ def adopt(directory: Path, data: bytes, changed_ns: int) -> bool:
     return True
 
 
+def replace(directory: Path, data: bytes, changed_ns: int) -> None:
+    """Give a joining node its cluster's key file, with that file's time. A copy that the node has brought along would
+    be newer than the cluster's, and would bring removed keys back to all nodes."""
+    with _locked(directory) as folder:
+        _write(folder, directory / FILE_NAME, data, changed_ns)
+
+
 @contextmanager
 def _changing(directory: Path) -> Iterator[list[Key]]:
     """Yield the keys, and write them back afterwards.

@@ -25,6 +25,7 @@ from phantomdb.server.cluster.served import ServedDatabase, advice_for_damage
 from phantomdb.server.cluster.view import Host
 from phantomdb.server.keys import FILE_NAME, Key
 from phantomdb.server.keys import read as read_keys
+from phantomdb.server.keys import replace as replace_keys
 from phantomdb.server.listening import listen
 
 if TYPE_CHECKING:
@@ -198,9 +199,12 @@ class DatabaseHost(ServedDatabase, Host):
             own = identity.move(*self._addresses)
             Path(self.directory).mkdir(parents=True, exist_ok=True)
             restrict(self.directory)
-            identity.write(self.directory)
             for name, data in invitation["secrets"].items():  # every node accepts the same keys
-                save_secret(self.secrets / name, data)
+                if name == FILE_NAME:  # 0.4.0 sends no time; the earliest one never wins
+                    replace_keys(self.secrets, data, invitation.get("keys_changed_ns", 1))
+                else:
+                    save_secret(self.secrets / name, data)
+            identity.write(self.directory)
             with suppress(NumberTaken):
                 identity.learn(ask(others, "join", identity.passwords[0], packed([own]), timeout_s=JOIN_TIMEOUT_S))
                 return identity

@@ -518,6 +518,7 @@ class Member(MemberView):
             "newest": self.node.raft.members.newest_id,
             "keys": self.identity.keys,
             "renewed": msgspec.json.encode(self.identity.renewed),
+            "keys_changed_ns": self.server.client_keys()[0],  # before the file is read, so never later than its keys
             "secrets": {file.name: file.read_bytes() for file in files},
         }
 

@@ -224,6 +224,19 @@ def test_an_api_key_added_at_one_node_is_enforced_at_all(nodes: list[Nearby], tm
         eventually(is_known)
 
 
+def test_a_joining_node_brings_no_removed_key_back(nodes: list[Nearby], tmp_path: Path) -> None:
+    first, fourth = tmp_path / "1" / keys.FILE_NAME, tmp_path / "4" / keys.FILE_NAME
+    key, _ = keys.add(first.parent, "ada", Role.ADMIN), keys.add(first.parent, "removed", Role.ADMIN)
+    seed = first.read_bytes()
+    keys.remove(first.parent, "removed")
+    eventually(lambda: all([one.name for one in keys.read(tmp_path / n / keys.FILE_NAME)] == ["ada"] for n in "23"))
+    before = first.read_bytes(), first.stat().st_mtime_ns
+    fourth.parent.mkdir()
+    fourth.write_bytes(seed)
+    nodes.append(Nearby(fourth.parent, f"phantomdb://{key}@{nodes[0].address}"))
+    assert [(file.read_bytes(), file.stat().st_mtime_ns) for file in (first, fourth)] == [before] * 2
+
+
 def test_cluster_verify_reports_a_node_that_differs(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
     with phantomdb.connect(f"phantomdb://{nodes[0].address}") as db:
         db.kv.put(b"a", b"1")
