@@ -127,6 +127,8 @@ _BUNDLED["phantomdb.services"] = {
     "functions": "phantomdb.frontends.sql.functions.index:NAMES",
     "types": "phantomdb.frontends.sql.name_types:TYPES",
     "files": "phantomdb.files.service",
+    "library": "phantomdb.query.library",
+    "python calls": "phantomdb.query.python_functions.calls:overloads",
 }
 
 

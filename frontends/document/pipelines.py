@@ -73,6 +73,7 @@ from phantomdb.query._ext.rows.documents.groups import Grouping
 from phantomdb.query._ext.rows.spilling.spool import spooled
 from phantomdb.query.catalog.objects import PipelineView, Table
 from phantomdb.query.errors import InsufficientPrivilege, StatementTimeout
+from phantomdb.query.support.library_contents import require_library
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
@@ -229,6 +230,7 @@ class Aggregation:
         self._pipeline, self._has_source = pipeline, bool(pipeline) and "$documents" in pipeline[0]
         self._search = None
         if self._statistics is None and is_search(pipeline):
+            require_library("a pipeline that begins with a search")
             from phantomdb.frontends.document.search.sources import SearchPipeline  # it loads the index methods
 
             self._search = SearchPipeline(self.name, pipeline, self._context)

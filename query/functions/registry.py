@@ -240,7 +240,7 @@ def overloads(name: str) -> Sequence[Overload]:
     if name in _waiting():
         _load(name)
     elif name.startswith(PYTHON_PREFIX):
-        declared: Sequence[Overload] = import_module("phantomdb.query.python_functions.calls").overloads(name)
+        declared: Sequence[Overload] = entry_points.load("phantomdb.services", "python calls")(name)
         return declared
     if name not in _complete() and name in _provided():
         for module in _provided()[name]:

@@ -15,6 +15,7 @@ from phantomdb.query.indexes.method import IndexMethod, expression_of
 from phantomdb.query.indexes.operator_classes import classes_of, is_known, is_same_class
 from phantomdb.query.indexes.ordered import MultiKey, Ordered
 from phantomdb.query.indexes.unusable import Unusable
+from phantomdb.query.support.library_contents import has_library
 
 # The methods behind each of PostgreSQL's names, in the order of preference. An ordered index stands in for the others.
 _USING: dict[str, tuple[str, ...]] = {
@@ -65,7 +66,7 @@ def method_of(index: Index, table: Table) -> IndexMethod:
     if method is None:
         return Unusable(f'its access method "{index.structure}" is not registered')
     formats = method.key_formats(index, table)
-    if formats is None:
+    if formats is None or (formats != index.key_formats and not has_library()):  # another class has stood in
         return Unusable("one of its operator classes is not registered")
     return method if formats == index.key_formats else Unusable("its entries have another format; run REINDEX")
 

@@ -1,6 +1,6 @@
-"""The library as a plug-in: the one table by which it declares its contents, and which may be absent.
+"""The library as a plug-in: the service "library" declares its contents, and may be absent.
 
-The table only names modules (query/library/contents.py), so that each is loaded when a statement first needs it.
+Its tables only name modules (query/library/__init__.py), so that each is loaded when a statement first needs it.
 """
 
 from __future__ import annotations
@@ -12,18 +12,13 @@ from types import ModuleType
 from typing import Any
 
 from phantomdb.query.errors import FeatureNotSupported
-
-CONTENTS = "phantomdb.query.library.contents"
+from phantomdb.query.support import entry_points
 
 
 @cache
 def _contents() -> ModuleType | None:
-    try:
-        return import_module(CONTENTS)
-    except ModuleNotFoundError as error:
-        if error.name not in (CONTENTS, CONTENTS.rpartition(".")[0]):  # the library is there, but damaged
-            raise
-        return None
+    library: ModuleType | None = entry_points.load("phantomdb.services", "library")
+    return library
 
 
 def has_library() -> bool:
@@ -36,9 +31,9 @@ def require_library(feature: str) -> None:
         raise FeatureNotSupported(f"{feature} needs the library phantomdb.query.library, which is not installed")
 
 
-def declared(section: str) -> Mapping[str, Any]:
-    """One section of the table; empty if there is no library."""
-    return {} if (contents := _contents()) is None else getattr(contents, section)
+def declared(table: str) -> Mapping[str, Any]:
+    """One of its tables; empty if there is no library."""
+    return {} if (contents := _contents()) is None else getattr(contents, table)
 
 
 @cache

@@ -16,8 +16,8 @@ from typing import NoReturn, TypeVar
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.query.errors import UndefinedObject
 from phantomdb.query.support import entry_points
-from phantomdb.query.support.library_contents import declared
-from phantomdb.query.types import DataType, Type, index
+from phantomdb.query.support.library_contents import declared, has_library
+from phantomdb.query.types import DataType, Kind, Type, index
 
 Definition = type[DataType]
 D = TypeVar("D", bound=Definition)
@@ -138,19 +138,22 @@ def all_types() -> list[Definition]:
 def data_type_of(type_: Type) -> DataType:
     """Returns the behaviour of a type. `Type.data_type` remembers the result."""
     if type_.name not in UNLISTED:
-        return (named(type_.name) or _provided().get(type_.name, _Unregistered))(type_)
+        definition = named(type_.name) or _provided().get(type_.name)
+        if definition is None:
+            definition = _Unreadable if type_.kind is Kind.BYTES and not has_library() else _Unregistered
+        return definition(type_)
     module, class_name = UNLISTED[type_.name]
-    definition: Definition = getattr(_load(module), class_name)
-    return definition(type_)
+    unlisted: Definition = getattr(_load(module), class_name)
+    return unlisted(type_)
 
 
 def is_registered(type_: Type) -> bool:
-    """False for a type of another package that this process lacks, and for arrays of such a type."""
+    """False for a type of a plug-in that this process lacks, and for arrays of such a type."""
     return not isinstance(type_.innermost.data_type, _Unregistered)
 
 
 class _Unregistered(DataType):
-    """Stands for a type from outside that this process has not registered. Its values can only be read."""
+    """Stands for a type of a plug-in that this process has not registered. Its values can only be read."""
 
     name, oid, array_oid = "text", 25, 1009
     is_canonical = False
@@ -166,3 +169,15 @@ class _Unregistered(DataType):
 
     def format(self, value: object) -> str:
         return str(value)
+
+
+class _Unreadable(_Unregistered):
+    """Stands for a type of the missing library whose stored bytes mean nothing to a program, as those of a vector."""
+
+    document_type = Type(Kind.TEXT)
+
+    def format(self, value: object) -> NoReturn:
+        self.parse("")
+
+    def to_python(self, value: object) -> NoReturn:
+        self.parse("")

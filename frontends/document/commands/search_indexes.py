@@ -20,6 +20,7 @@ from phantomdb.frontends.document.search.arguments import members, one_or_more
 from phantomdb.frontends.document.search.indexes import described, labelled
 from phantomdb.frontends.document.storage.names import create, table_in
 from phantomdb.query.catalog.constraints import create_index, drop_index
+from phantomdb.query.support.library_contents import require_library
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
@@ -97,6 +98,7 @@ def _named(table: Table, options: Mapping[str, object]) -> Document:
 
 
 def _add(session: Session, rows: RowTransaction, table: Table, index: Document, definition: object) -> Label:
+    require_library("a search index")
     from phantomdb.frontends.document.search.definitions import definitions  # it loads the index methods
 
     label, new = definitions(table, index["type"], index["name"], definition)

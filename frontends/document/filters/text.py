@@ -13,6 +13,7 @@ from msgspec import Struct
 
 from phantomdb.frontends.document.errors import BadValue, ExpressionError, TypeMismatch, check_text
 from phantomdb.frontends.document.values import type_name
+from phantomdb.query.support.library_contents import require_library
 
 _OPTIONS = {"$search": "string", "$language": "string", "$caseSensitive": "bool", "$diacriticSensitive": "bool"}
 _PIECE = re.compile(r'(?:"[^"]*"|\S)+')  # a minus in front negates all of it
@@ -40,6 +41,7 @@ def text_query(argument: object) -> TextQuery:
         if type_name(value) != _OPTIONS[name]:
             raise TypeMismatch(f'"{name}" had the wrong type. Expected {_OPTIONS[name]}, found {type_name(value)}')
     language = argument.get("$language")
+    require_library("$text")
     from phantomdb.query.library.indexes.text.analyzers import TEXT_LANGUAGES
 
     if language is not None and language.lower() not in TEXT_LANGUAGES:

@@ -17,6 +17,7 @@ from phantomdb.frontends.document.indexes.labels import TEXT, Label, label_of
 from phantomdb.frontends.document.storage.tables import DocumentTable
 from phantomdb.frontends.document.values import Document, is_number, number_of
 from phantomdb.query.catalog.constraints import IndexDefinition
+from phantomdb.query.support.library_contents import require_library
 
 OPTIONS = ("weights", "default_language", "language_override", "textIndexVersion")
 WEIGHT_MAX = 99_999
@@ -30,6 +31,7 @@ def is_text(document: Mapping[str, Any]) -> bool:
 
 def listed(document: Mapping[str, Any]) -> Document:
     """The key and the OPTIONS of a text index as list_indexes() gives them. It takes that form, too."""
+    require_library("a text index")
     key: Document = {}
     weights: Document = {}
     for path, kind in document["key"].items():

@@ -45,6 +45,7 @@ from phantomdb.query.indexes.documents import tree_in
 from phantomdb.query.indexes.formats import is_outdated
 from phantomdb.query.indexes.keys import ByteRange, OrderedKeys, Row
 from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.support.library_contents import service
 from phantomdb.query.tables.class_ranges import class_range, denied_ranges
 from phantomdb.query.tables.collections import is_exact_in_keys, with_old_times
 from phantomdb.query.tables.layout import TableLayout
@@ -564,12 +565,8 @@ def _assigned(name: str, value: object, target: Type) -> Any:
     if isinstance(value, list) and target.element is not None:
         element = target.element
         return [None if item is None else _assigned(name, item, element) for item in value]
-    if target.list_type is not None:
-        from phantomdb.query.library.types.vectors.data_types import Vector
-        from phantomdb.query.library.types.vectors.documents import vector_of
-
-        if (vector := vector_of(value)) is not None:
-            return caster(target.list_type, target, False)(Vector.values.numbers(vector))
+    if target.list_type is not None and (elements := service("elements of a vector")(value)) is not None:
+        return caster(target.list_type, target, False)(elements)
     if isinstance(value, datetime.date) and target.kind in datetimes.KINDS:  # in UTC, as it is read
         value = datetimes.as_kind(datetimes.in_utc(value), target.kind)
     source = type_of(value)

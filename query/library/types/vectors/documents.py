@@ -27,6 +27,11 @@ def vector_of(value: object) -> bytes | None:
     return None
 
 
+def elements_of(value: object) -> list[float] | None:
+    """The numbers of a value of a document; None if it is no vector."""
+    return None if (vector := vector_of(value)) is None else Vector.values.numbers(vector)
+
+
 def _of_binary(kind: int, unused_bits: int, elements: bytes) -> bytes | None:
     if kind == _FLOAT32 and len(elements) % 4 == 0:
         return Vector.values.of_reals(elements)
