@@ -7,7 +7,6 @@ from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConfli
 from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query._ext.rows.index_search import EntryReader
 from phantomdb.query._ext.values.field_path import FieldMismatch
-from phantomdb.query.access.views import view_rows
 from phantomdb.query.activity.mistakes import is_mistake, report_mistake
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.lineage import references_of_views
@@ -27,7 +26,9 @@ from phantomdb.query.catalog.rights import Rights, rights_of
 from phantomdb.query.context import ProgramFunctions
 from phantomdb.query.context import current as current_statement
 from phantomdb.query.enforcement.routes import Router
+from phantomdb.query.enforcement.views import view_rows
 from phantomdb.query.engine import Inherited, QueryEngine
+from phantomdb.query.engine.field_types import FieldTypes
 from phantomdb.query.errors import (
     FeatureNotSupported,
     GraphqlFailed,
@@ -64,7 +65,6 @@ from phantomdb.query.indexes.registry import register_index_method
 from phantomdb.query.indexes.searchable import Searchable
 from phantomdb.query.live.calls import LiveCall
 from phantomdb.query.live.queries import BoundQuery, LiveResult, LiveUpdate
-from phantomdb.query.planning.field_types import FieldTypes
 from phantomdb.query.planning.known_fields import Field as KnownField
 from phantomdb.query.planning.known_fields import KnownFields
 from phantomdb.query.plans import plan

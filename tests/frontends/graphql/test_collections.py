@@ -11,7 +11,7 @@ from bson import ObjectId
 import phantomdb
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.graphql.planning import compiler
-from phantomdb.query.planning.field_types import MANY_DOCUMENTS
+from phantomdb.query.engine.field_types import MANY_DOCUMENTS
 from phantomdb.query.values import ANY
 from tests.support.graphql import data_of, graphql_database
 
