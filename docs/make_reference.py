@@ -5,6 +5,7 @@ The pages are edited by hand, except for what follows a marker, up to `<!-- end 
     <!-- phantomdb.open -->                     a function, or a class with its public members
     <!-- phantomdb.Result: fetchone scalar -->  a class with these members only, or a module with these definitions
     <!-- phantomdb.Database: -store -->         a class without these members
+    <!-- phantomdb.plugin -->                   the names of a module, by topic
 
 Signatures and docstrings are read from the source text, or from the stub of an extension, so that annotations appear
 as they are written and the pages do not depend on the version of Python.
@@ -27,6 +28,7 @@ PAGES = [
     for name in ("reference/api.md", "reference/plugin.md", "internals/plans-and-indexes.md")
 ]
 MARKED = re.compile(r"^(<!-- (phantomdb[\w.]+)(?:: ([\w\s-]+?))? -->\n).*?^(?=<!-- end -->)", re.MULTILINE | re.DOTALL)
+WORD = re.compile(r"\w+")
 COLUMNS = 120
 
 Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
@@ -92,11 +94,23 @@ def code(*lines: str) -> str:
     return "```py\n" + "\n".join(lines) + "\n```" if lines else ""
 
 
+def topics_of(module: ModuleType) -> str:
+    """A table of the names in `__all__` of a module's stub, by the comments between them."""
+    listed = Path(str(module.__file__)).with_suffix(".pyi").read_text("utf-8").partition("\n__all__")[2]
+    rows = ["| topic | names |", "|---|---|"]
+    for part in listed.split("\n    # ")[1:]:
+        topic, _, names = part.partition("\n")
+        rows.append(f"| {topic} | {', '.join(f'`{name}`' for name in WORD.findall(names))} |")
+    return "\n".join(rows)
+
+
 def parts_of(path: str, chosen: list[str]) -> Iterator[str]:
     """The heading and the paragraphs for one name. Members without a docstring share one block of code."""
     thing, name = pkgutil.resolve_name(path), path.rpartition(".")[2]
     wanted = [each for each in chosen if not each.startswith("-")]
     if isinstance(thing, ModuleType):
+        if not chosen:
+            yield topics_of(thing)
         for each in wanted:
             yield from parts_of(f"{path}.{each}", [other for other in chosen if other not in wanted])
         return

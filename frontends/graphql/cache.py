@@ -13,15 +13,6 @@ from typing import TYPE_CHECKING
 import msgspec
 from graphql import GraphQLError
 
-from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, NOT_PERSISTED, RequestError
-from phantomdb.frontends.graphql.fields.resolvers import RUN, Resolver
-from phantomdb.frontends.graphql.lifting import DocumentLifter, LiftedDocument
-from phantomdb.frontends.graphql.limits import Limits
-from phantomdb.frontends.graphql.operations import Operation, Request, read_operations
-from phantomdb.frontends.graphql.python.types import require_distinct_names
-from phantomdb.frontends.graphql.schema.base import Audience
-from phantomdb.frontends.graphql.schema.builder import Schema
-from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 from phantomdb.plugin import (
     Bounded,
     FieldTypes,
@@ -33,6 +24,16 @@ from phantomdb.plugin import (
     Table,
     rights_of,
 )
+
+from .errors import BAD_USER_INPUT, NOT_PERSISTED, RequestError
+from .fields.resolvers import RUN, Resolver
+from .lifting import DocumentLifter, LiftedDocument
+from .limits import Limits
+from .operations import Operation, Request, read_operations
+from .python.types import require_distinct_names
+from .schema.base import Audience
+from .schema.builder import Schema
+from .stored import StoredOperations, digest_of
 
 if TYPE_CHECKING:
     from phantomdb.plugin import Catalog, RowTransaction, Session

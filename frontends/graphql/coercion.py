@@ -41,7 +41,9 @@ from graphql import (
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.frontends.graphql._ext.input_reader import (
+from phantomdb.plugin import own_value, own_values
+
+from ._ext.input_reader import (
     ComputedLiteral,
     ConstantLiteral,
     InputShape,
@@ -56,8 +58,8 @@ from phantomdb.frontends.graphql._ext.input_reader import (
     VariablesReader,
     evaluate,
 )
-from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, RequestError
-from phantomdb.frontends.graphql.library import (
+from .errors import BAD_USER_INPUT, RequestError
+from .library import (
     VariableValues,
     coerce_input_literal,
     default_of,
@@ -66,10 +68,9 @@ from phantomdb.frontends.graphql.library import (
     leaf_reader,
     without_suggestions,
 )
-from phantomdb.frontends.graphql.planning.compiler import Arguments
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.floats import with_floats
-from phantomdb.plugin import own_value, own_values
+from .planning.compiler import Arguments
+from .schema.base import SchemaBase
+from .schema.floats import with_floats
 
 ERRORS_MAX = 10
 NO_VARIABLES = VariableValues({}, {})

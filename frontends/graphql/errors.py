@@ -15,12 +15,13 @@ from typing import TYPE_CHECKING
 
 from graphql import FieldNode, GraphQLError, GraphQLFormattedError
 
-from phantomdb.frontends.graphql._ext.json_writer import NotFinite, NullValue
-from phantomdb.frontends.graphql.violations import subject_of
 from phantomdb.plugin import PhantomError, QueryError, budget_error, is_mistake, report_mistake
 
+from ._ext.json_writer import NotFinite, NullValue
+from .violations import subject_of
+
 if TYPE_CHECKING:
-    from phantomdb.frontends.graphql.schema.model import Entity
+    from .schema.model import Entity
 
 PARSE_FAILED = "GRAPHQL_PARSE_FAILED"
 VALIDATION_FAILED = "GRAPHQL_VALIDATION_FAILED"

@@ -16,28 +16,6 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, cast
 import msgspec
 from graphql import GraphQLError, GraphQLFormattedError
 
-from phantomdb.frontends.graphql._ext import json_writer
-from phantomdb.frontends.graphql._ext.json_writer import ObjectShape, ValueShape
-from phantomdb.frontends.graphql.brief import RESPONSE_BYTES_MAX, TEXT_CHARACTERS_MAX, VARIABLES_BYTES_MAX
-from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
-from phantomdb.frontends.graphql.coercion import own_inputs
-from phantomdb.frontends.graphql.errors import (
-    BAD_USER_INPUT,
-    MUTATION_REFUSED,
-    NOT_SUBSCRIBED,
-    RequestError,
-    field_error,
-    formatted,
-)
-from phantomdb.frontends.graphql.explain import explain_queries
-from phantomdb.frontends.graphql.fields.resolvers import RUN, CompiledResolver
-from phantomdb.frontends.graphql.lifting import with_locations
-from phantomdb.frontends.graphql.limits import LIMITS, Limits, narrowed, stricter
-from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
-from phantomdb.frontends.graphql.planning.compiler import Run
-from phantomdb.frontends.graphql.schema.additions import derives
-from phantomdb.frontends.graphql.schema.builder import Schema
-from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 from phantomdb.plugin import (
     AT_ONCE_ERRORS,
     BoundQuery,
@@ -57,6 +35,29 @@ from phantomdb.plugin import (
     run_until_committed,
     with_work_limit,
 )
+
+from ._ext import json_writer
+from ._ext.json_writer import ObjectShape, ValueShape
+from .brief import RESPONSE_BYTES_MAX, TEXT_CHARACTERS_MAX, VARIABLES_BYTES_MAX
+from .cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
+from .coercion import own_inputs
+from .errors import (
+    BAD_USER_INPUT,
+    MUTATION_REFUSED,
+    NOT_SUBSCRIBED,
+    RequestError,
+    field_error,
+    formatted,
+)
+from .explain import explain_queries
+from .fields.resolvers import RUN, CompiledResolver
+from .lifting import with_locations
+from .limits import LIMITS, Limits, narrowed, stricter
+from .operations import CompiledOperation, Operation, Request, select_operation
+from .planning.compiler import Run
+from .schema.additions import derives
+from .schema.builder import Schema
+from .stored import StoredOperations, digest_of
 
 if TYPE_CHECKING:
     from phantomdb.plugin import RowTransaction, Session
@@ -311,7 +312,7 @@ class GraphqlSession:
     ) -> int | None:
         """Returns the hash slot that a mutation names (routes.py), without parsing, compiling or waiting. None: it
         names none, is no mutation, is large, or has not run here with the present catalog."""
-        from phantomdb.frontends.graphql.routes import hash_slot_of
+        from .routes import hash_slot_of
 
         engine, cached = self.session.engine, self._cache.latest(self.session, self.limits)
         if cached is None or cached.schema.catalog.version < engine.tables.catalogs.local().version:

@@ -23,9 +23,10 @@ from graphql import (
     get_named_type,
 )
 
-from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, RequestError
-from phantomdb.frontends.graphql.planning.compiler import Compiler
 from phantomdb.plugin import PhantomError, charged_to, current_statement
+
+from .errors import BAD_USER_INPUT, RequestError
+from .planning.compiler import Compiler
 
 ROOTS = {"__schema": SchemaMetaFieldDef, "__type": TypeMetaFieldDef}
 _REFERENCES = frozenset({"type", "ofType", "interfaces", "possibleTypes"})  # they lead from one type to another

@@ -46,13 +46,14 @@ from graphql import (
     visit,
 )
 
-from phantomdb.frontends.graphql._ext import graphql_text
-from phantomdb.frontends.graphql.errors import RequestError
-from phantomdb.frontends.graphql.operations import NODE_BYTES, Operation, operations_of
-from phantomdb.frontends.graphql.schema.builder import Schema
-from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
-from phantomdb.frontends.graphql.validation import findings_in
 from phantomdb.plugin import BIGINT, NUMERIC, Bounded, Place, Table, read_fraction
+
+from ._ext import graphql_text
+from .errors import RequestError
+from .operations import NODE_BYTES, Operation, operations_of
+from .schema.builder import Schema
+from .schema.scalars import JSON_SCALAR, scalar_of
+from .validation import findings_in
 
 CACHED_SHAPES = 1000  # of one schema; also the limit for documents with variables
 SHAPE_CHARACTERS = 100_000  # the syntax trees of longer documents are large

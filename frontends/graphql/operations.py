@@ -26,11 +26,13 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext.input_reader import structure_of
-from phantomdb.frontends.graphql._ext.json_writer import ConstantShape, JsonShape, ObjectShape
-from phantomdb.frontends.graphql.brief import FIELDS_MAX
-from phantomdb.frontends.graphql.coercion import Variables, own_inputs, with_coerced
-from phantomdb.frontends.graphql.errors import (
+from phantomdb.plugin import Bounded, PhantomError, RunCounter
+
+from ._ext.input_reader import structure_of
+from ._ext.json_writer import ConstantShape, JsonShape, ObjectShape
+from .brief import FIELDS_MAX
+from .coercion import Variables, own_inputs, with_coerced
+from .errors import (
     BAD_USER_INPUT,
     DOCUMENT_TOO_LARGE,
     INTROSPECTION_DISABLED,
@@ -38,15 +40,14 @@ from phantomdb.frontends.graphql.errors import (
     PARSE_FAILED,
     RequestError,
 )
-from phantomdb.frontends.graphql.explain import EXPLAIN
-from phantomdb.frontends.graphql.introspection import ROOTS, introspect
-from phantomdb.frontends.graphql.library import VariableValues
-from phantomdb.frontends.graphql.limits import Meter
-from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, CompiledField, Compiler
-from phantomdb.frontends.graphql.planning.slots import is_one_slot, with_slots
-from phantomdb.frontends.graphql.schema.builder import Schema
-from phantomdb.frontends.graphql.validation import Uses, fragments_of, validated
-from phantomdb.plugin import Bounded, PhantomError, RunCounter
+from .explain import EXPLAIN
+from .introspection import ROOTS, introspect
+from .library import VariableValues
+from .limits import Meter
+from .planning.compiler import WHOLE_ROW, CompiledField, Compiler
+from .planning.slots import is_one_slot, with_slots
+from .schema.builder import Schema
+from .validation import Uses, fragments_of, validated
 
 if TYPE_CHECKING:
     from phantomdb.plugin import KnownFields, Router, Table

@@ -13,16 +13,18 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.graphql.fields.columns import stored_value
-from phantomdb.frontends.graphql.fields.functions import CompiledCall
-from phantomdb.frontends.graphql.fields.mutations import CompiledMutation
 from phantomdb.plugin import Place, QueryError, Router
 
+from .fields.columns import stored_value
+from .fields.functions import CompiledCall
+from .fields.mutations import CompiledMutation
+
 if TYPE_CHECKING:
-    from phantomdb.frontends.graphql.operations import Request
-    from phantomdb.frontends.graphql.planning.compiler import Arguments
-    from phantomdb.frontends.graphql.schema.model import Attribute
     from phantomdb.plugin import Catalog, Session
+
+    from .operations import Request
+    from .planning.compiler import Arguments
+    from .schema.model import Attribute
 
 _NOT_A_VALUE = (QueryError, ArithmeticError, TypeError, ValueError)  # the mutation's own run reports it
 

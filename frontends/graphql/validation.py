@@ -30,17 +30,17 @@ from graphql import (
 from graphql.validation.validation_context import VariableUsage, VariableUsageVisitor
 from msgspec import Struct, field
 
-from phantomdb.frontends.graphql.errors import VALIDATION_FAILED, RequestError
-from phantomdb.frontends.graphql.fields.connections import PAGE_ARGUMENTS
-from phantomdb.frontends.graphql.fields.mutations import WRITTEN_ARGUMENTS, MutationField
-from phantomdb.frontends.graphql.fields.resolvers import ComputedField, ResolverField
-from phantomdb.frontends.graphql.introspection import ROOTS
-from phantomdb.frontends.graphql.library import RULES, NestingVisitor, without_suggestions
-from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.enums import lenient
-from phantomdb.frontends.graphql.schema.floats import FiniteFloatsRule
-from phantomdb.frontends.graphql.traversal import Traversal
+from .errors import VALIDATION_FAILED, RequestError
+from .fields.connections import PAGE_ARGUMENTS
+from .fields.mutations import WRITTEN_ARGUMENTS, MutationField
+from .fields.resolvers import ComputedField, ResolverField
+from .introspection import ROOTS
+from .library import RULES, NestingVisitor, without_suggestions
+from .planning.compiler import SCHEMA_FIELD
+from .schema.base import SchemaBase
+from .schema.enums import lenient
+from .schema.floats import FiniteFloatsRule
+from .traversal import Traversal
 
 # No schema has @defer or @stream, so the rules about them can only add to the error about an unknown directive.
 ALL_RULES = (*[lenient(rule) for rule in RULES if "StreamDirective" not in rule.__name__], FiniteFloatsRule)

@@ -10,8 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from phantomdb.frontends.graphql.schema.model import DOCUMENT, Entity
 from phantomdb.plugin import Place, QueryError, Table
+
+from .schema.model import DOCUMENT, Entity
 
 
 def subject_of(error: QueryError, entities: Iterable[Entity]) -> dict[str, object]:

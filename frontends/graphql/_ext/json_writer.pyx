@@ -17,7 +17,7 @@ from libc.math cimport isfinite, llround
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.string cimport strlen
 
-from .buffers cimport Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, buffer_reserve
+include "buffers.pxi"
 
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL

@@ -27,10 +27,11 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext.json_writer import ConvertedShape
-from phantomdb.frontends.graphql.fields.basic import rows_of
-from phantomdb.frontends.graphql.planning.calls import Origin
-from phantomdb.frontends.graphql.planning.compiler import (
+from phantomdb.plugin import INT, Kind
+
+from .._ext.json_writer import ConvertedShape
+from ..planning.calls import Origin
+from ..planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
     Arguments,
@@ -39,12 +40,12 @@ from phantomdb.frontends.graphql.planning.compiler import (
     SchemaField,
     Selection,
 )
-from phantomdb.frontends.graphql.planning.conditions import value_of
-from phantomdb.frontends.graphql.planning.groups import Groups
-from phantomdb.frontends.graphql.schema.aggregate_functions import FUNCTIONS, result_types, type_kind
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.model import SEARCH, Attribute, Entity
-from phantomdb.plugin import INT, Kind
+from ..planning.conditions import value_of
+from ..planning.groups import Groups
+from ..schema.aggregate_functions import FUNCTIONS, result_types, type_kind
+from ..schema.base import SchemaBase
+from ..schema.model import SEARCH, Attribute, Entity
+from .basic import rows_of
 
 _PARTS = "YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE"
 _BY = GraphQLArgument(

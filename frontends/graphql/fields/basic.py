@@ -21,9 +21,11 @@ from functools import partial
 from graphql import FieldNode, GraphQLError
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext.json_writer import ConstantShape, ConvertedShape, JsonShape
-from phantomdb.frontends.graphql.planning.calls import Origin, ResultSource, result_of, rows_call, value_call
-from phantomdb.frontends.graphql.planning.compiler import (
+from phantomdb.plugin import BIGINT, DOUBLE, INT, JSON_TEXT, Builder, Kind, plan
+
+from .._ext.json_writer import ConstantShape, ConvertedShape, JsonShape
+from ..planning.calls import Origin, ResultSource, result_of, rows_call, value_call
+from ..planning.compiler import (
     WHOLE_ROW,
     Arguments,
     CompiledField,
@@ -34,7 +36,7 @@ from phantomdb.frontends.graphql.planning.compiler import (
     Selection,
     join_condition,
 )
-from phantomdb.frontends.graphql.planning.conditions import (
+from ..planning.conditions import (
     AT,
     Slot,
     at_path,
@@ -43,16 +45,15 @@ from phantomdb.frontends.graphql.planning.conditions import (
     has_key,
     value_of,
 )
-from phantomdb.frontends.graphql.planning.groups import GroupedSource, Groups
-from phantomdb.frontends.graphql.planning.records import ElementsSource, FieldsSource, planned_value
-from phantomdb.frontends.graphql.planning.searches import ScoredSource, criteria_of, searched_rows
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.inputs import DISTINCT_ON, takes_distinct
-from phantomdb.frontends.graphql.schema.model import AGGREGATE, CONNECTIVES, Attribute, Entity, Key, Relation
-from phantomdb.frontends.graphql.schema.records import HAS, operators_of_record
-from phantomdb.frontends.graphql.schema.routines import Routine
-from phantomdb.frontends.graphql.schema.scalars import identity_shape_of, loose_shape_of, scalar_of, shape_of
-from phantomdb.plugin import BIGINT, DOUBLE, INT, JSON_TEXT, Builder, Kind, plan
+from ..planning.groups import GroupedSource, Groups
+from ..planning.records import ElementsSource, FieldsSource, planned_value
+from ..planning.searches import ScoredSource, criteria_of, searched_rows
+from ..schema.base import SchemaBase
+from ..schema.inputs import DISTINCT_ON, takes_distinct
+from ..schema.model import AGGREGATE, CONNECTIVES, Attribute, Entity, Key, Relation
+from ..schema.records import HAS, operators_of_record
+from ..schema.routines import Routine
+from ..schema.scalars import identity_shape_of, loose_shape_of, scalar_of, shape_of
 
 
 class AttributeField(SchemaField, Struct, frozen=True):

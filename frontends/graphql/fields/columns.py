@@ -7,11 +7,12 @@ from typing import Any
 
 from graphql import GraphQLError
 
-from phantomdb.frontends.graphql.planning.compiler import Arguments
-from phantomdb.frontends.graphql.planning.records import storing
-from phantomdb.frontends.graphql.schema.comments import READ
-from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.plugin import DEFAULT, FLEXIBLE_KEY, InsufficientPrivilege, QueryError, Table
+
+from ..planning.compiler import Arguments
+from ..planning.records import storing
+from ..schema.comments import READ
+from ..schema.model import Attribute, Entity
 
 Row = tuple[Any, ...]
 Values = dict[tuple[int, tuple[str, ...]], Any]  # by column and path of the field in it

@@ -14,13 +14,14 @@ from typing import Any
 
 from graphql import GraphQLError
 
-from phantomdb.frontends.graphql.errors import OTHER_TYPE
-from phantomdb.frontends.graphql.planning.compiler import Arguments
-from phantomdb.frontends.graphql.planning.records import stored_value
-from phantomdb.frontends.graphql.planning.slots import type_of
-from phantomdb.frontends.graphql.schema.inputs import COMBINATIONS
-from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.plugin import BIGINT, JSON, JSON_NULL, Type, caster, resolve_function
+
+from ..errors import OTHER_TYPE
+from ..planning.compiler import Arguments
+from ..planning.records import stored_value
+from ..planning.slots import type_of
+from ..schema.inputs import COMBINATIONS
+from ..schema.model import Attribute, Entity
 
 _CHANGES = "set", *COMBINATIONS
 

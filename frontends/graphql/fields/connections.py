@@ -29,8 +29,10 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext import json_writer
-from phantomdb.frontends.graphql._ext.json_writer import (
+from phantomdb.plugin import BIGINT, BOOL, FeatureNotSupported, FieldMismatch, Kind, Type, plan
+
+from .._ext import json_writer
+from .._ext.json_writer import (
     ConstantShape,
     ConvertedShape,
     JsonShape,
@@ -38,10 +40,9 @@ from phantomdb.frontends.graphql._ext.json_writer import (
     ObjectShape,
     ValueShape,
 )
-from phantomdb.frontends.graphql.fields.basic import order_of, rows_of
-from phantomdb.frontends.graphql.library import scalar_type
-from phantomdb.frontends.graphql.planning.calls import Origin
-from phantomdb.frontends.graphql.planning.compiler import (
+from ..library import scalar_type
+from ..planning.calls import Origin
+from ..planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
     Arguments,
@@ -50,12 +51,12 @@ from phantomdb.frontends.graphql.planning.compiler import (
     SchemaField,
     Selection,
 )
-from phantomdb.frontends.graphql.planning.conditions import value_of
-from phantomdb.frontends.graphql.planning.searches import FusedSource
-from phantomdb.frontends.graphql.planning.slots import PackedValues, pack, unpack
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.model import Entity
-from phantomdb.plugin import BIGINT, BOOL, FeatureNotSupported, FieldMismatch, Kind, Type, plan
+from ..planning.conditions import value_of
+from ..planning.searches import FusedSource
+from ..planning.slots import PackedValues, pack, unpack
+from ..schema.base import SchemaBase
+from ..schema.model import Entity
+from .basic import order_of, rows_of
 
 DEFAULT_PAGE_ROWS = 100  # without `first` and `last`
 PAGE_ARGUMENTS = ("first", "last")  # numbers on which a plan depends

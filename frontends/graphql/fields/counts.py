@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from graphql import FieldNode, GraphQLField, GraphQLInt, GraphQLNonNull, GraphQLObjectType
 
-from phantomdb.frontends.graphql._ext import json_writer
-from phantomdb.frontends.graphql._ext.json_writer import ConstantShape, JsonShape, ObjectShape, ValueShape
-from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Compiler
+from .._ext import json_writer
+from .._ext.json_writer import ConstantShape, JsonShape, ObjectShape, ValueShape
+from ..planning.compiler import WHOLE_ROW, Compiler
 
 COUNT_TYPE = GraphQLObjectType(
     "_Changed", {"count": GraphQLField(GraphQLNonNull(GraphQLInt), description="Rows, without those of relations.")}

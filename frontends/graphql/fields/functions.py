@@ -14,10 +14,11 @@ from typing import Any
 from graphql import FieldNode, GraphQLArgument, GraphQLBoolean, GraphQLField, GraphQLInt, GraphQLList, GraphQLNonNull
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext.json_writer import ConstantShape, ConvertedShape, JsonShape
-from phantomdb.frontends.graphql.fields.basic import row_count, rows_skipped
-from phantomdb.frontends.graphql.planning.calls import ResultSource, ReturnedSource, rows_call, value_call
-from phantomdb.frontends.graphql.planning.compiler import (
+from phantomdb.plugin import BIGINT, plan
+
+from .._ext.json_writer import ConstantShape, ConvertedShape, JsonShape
+from ..planning.calls import ResultSource, ReturnedSource, rows_call, value_call
+from ..planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
     Arguments,
@@ -28,10 +29,10 @@ from phantomdb.frontends.graphql.planning.compiler import (
     SchemaField,
     Selection,
 )
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.routines import Routine
-from phantomdb.frontends.graphql.schema.scalars import shape_of
-from phantomdb.plugin import BIGINT, plan
+from ..schema.base import SchemaBase
+from ..schema.routines import Routine
+from ..schema.scalars import shape_of
+from .basic import row_count, rows_skipped
 
 
 def function_arguments(schema: SchemaBase, routine: Routine) -> dict[str, GraphQLArgument]:

@@ -32,17 +32,14 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext import json_writer
-from phantomdb.frontends.graphql._ext.json_writer import JsonShape, ValueShape
-from phantomdb.frontends.graphql.coercion import ArgumentsReader, arguments_reader
-from phantomdb.frontends.graphql.fields.basic import key_test, require_conditions, where
-from phantomdb.frontends.graphql.fields.combinations import changes_of
-from phantomdb.frontends.graphql.fields.counts import COUNT_TYPE, count_shape
-from phantomdb.frontends.graphql.fields.statements import Statements, view_mutation
-from phantomdb.frontends.graphql.fields.writing import MutationWriter
-from phantomdb.frontends.graphql.library import VariableValues, argument
-from phantomdb.frontends.graphql.limits import WRITE_FEWER
-from phantomdb.frontends.graphql.planning.compiler import (
+from phantomdb.plugin import BYTES, InsufficientPrivilege, array, plan
+
+from .._ext import json_writer
+from .._ext.json_writer import JsonShape, ValueShape
+from ..coercion import ArgumentsReader, arguments_reader
+from ..library import VariableValues, argument
+from ..limits import WRITE_FEWER
+from ..planning.compiler import (
     SCHEMA_FIELD,
     Arguments,
     Compiler,
@@ -54,10 +51,14 @@ from phantomdb.frontends.graphql.planning.compiler import (
     is_where,
     leaves,
 )
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.inputs import COMBINATIONS
-from phantomdb.frontends.graphql.schema.model import Entity, Key
-from phantomdb.plugin import BYTES, InsufficientPrivilege, array, plan
+from ..schema.base import SchemaBase
+from ..schema.inputs import COMBINATIONS
+from ..schema.model import Entity, Key
+from .basic import key_test, require_conditions, where
+from .combinations import changes_of
+from .counts import COUNT_TYPE, count_shape
+from .statements import Statements, view_mutation
+from .writing import MutationWriter
 
 WRITTEN_ARGUMENTS = ("rows", "set", *COMBINATIONS)  # read when a mutation runs: no plan depends on them
 

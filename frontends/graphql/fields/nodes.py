@@ -20,10 +20,11 @@ from graphql import (
     GraphQLNonNull,
 )
 
-from phantomdb.frontends.graphql._ext import json_writer
-from phantomdb.frontends.graphql._ext.json_writer import ValueShape
-from phantomdb.frontends.graphql.fields.basic import row_field
-from phantomdb.frontends.graphql.planning.compiler import (
+from phantomdb.plugin import plan
+
+from .._ext import json_writer
+from .._ext.json_writer import ValueShape
+from ..planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
     Arguments,
@@ -34,10 +35,10 @@ from phantomdb.frontends.graphql.planning.compiler import (
     SchemaField,
     Selection,
 )
-from phantomdb.frontends.graphql.planning.conditions import has_key
-from phantomdb.frontends.graphql.planning.slots import PackedValues, node_id, pack
-from phantomdb.frontends.graphql.schema.model import NODE_ID
-from phantomdb.plugin import plan
+from ..planning.conditions import has_key
+from ..planning.slots import PackedValues, node_id, pack
+from ..schema.model import NODE_ID
+from .basic import row_field
 
 
 class NodeIdField(SchemaField):

@@ -16,9 +16,11 @@ from typing import Any
 from graphql import FieldNode, GraphQLError, GraphQLField, GraphQLObjectType
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape
-from phantomdb.frontends.graphql.errors import OTHER_TYPE
-from phantomdb.frontends.graphql.planning.compiler import (
+from phantomdb.plugin import JSON_NULL
+
+from .._ext.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape
+from ..errors import OTHER_TYPE
+from ..planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
     Arguments,
@@ -28,9 +30,8 @@ from phantomdb.frontends.graphql.planning.compiler import (
     SchemaField,
     Selection,
 )
-from phantomdb.frontends.graphql.schema.model import Attribute, Entity
-from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, output_type
-from phantomdb.plugin import JSON_NULL
+from ..schema.model import Attribute, Entity
+from ..schema.scalars import loose_shape_of, output_type
 
 
 def object_field(entity: Entity, item: Attribute) -> GraphQLField:

@@ -7,8 +7,10 @@ from collections.abc import Sequence
 from graphql import FieldNode, GraphQLField, GraphQLList, GraphQLNonNull, GraphQLOutputType
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext.json_writer import ConvertedShape, ListShape
-from phantomdb.frontends.graphql.planning.compiler import (
+from phantomdb.plugin import plan
+
+from .._ext.json_writer import ConvertedShape, ListShape
+from ..planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
     Arguments,
@@ -17,10 +19,9 @@ from phantomdb.frontends.graphql.planning.compiler import (
     SchemaField,
     Selection,
 )
-from phantomdb.frontends.graphql.planning.records import ElementsSource, FieldsSource
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.model import Attribute, Entity
-from phantomdb.plugin import plan
+from ..planning.records import ElementsSource, FieldsSource
+from ..schema.base import SchemaBase
+from ..schema.model import Attribute, Entity
 
 
 def record_field(schema: SchemaBase, item: Attribute, record: Entity) -> GraphQLField:

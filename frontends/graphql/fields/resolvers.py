@@ -26,10 +26,12 @@ from graphql import FieldNode, GraphQLArgument, GraphQLError, GraphQLField
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.frontends.graphql._ext.json_writer import ConvertedShape, JsonShape
-from phantomdb.frontends.graphql.coercion import ArgumentsReader, arguments_reader
-from phantomdb.frontends.graphql.library import argument
-from phantomdb.frontends.graphql.planning.compiler import (
+from phantomdb.plugin import python_rows
+
+from .._ext.json_writer import ConvertedShape, JsonShape
+from ..coercion import ArgumentsReader, arguments_reader
+from ..library import argument
+from ..planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
     Arguments,
@@ -40,17 +42,17 @@ from phantomdb.frontends.graphql.planning.compiler import (
     SchemaField,
     Selection,
 )
-from phantomdb.frontends.graphql.python import types
-from phantomdb.frontends.graphql.python.inputs import Argument, Column, keywords_of
-from phantomdb.frontends.graphql.python.rows import RowOf, entity_named
-from phantomdb.frontends.graphql.schema.additions import warn_once
-from phantomdb.frontends.graphql.schema.model import Entity
-from phantomdb.frontends.graphql.schema.names import field_name
-from phantomdb.plugin import python_rows
+from ..python import types
+from ..python.inputs import Argument, Column, keywords_of
+from ..python.rows import RowOf, entity_named
+from ..schema.additions import warn_once
+from ..schema.model import Entity
+from ..schema.names import field_name
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.graphql.schema.base import SchemaBase
     from phantomdb.plugin import Catalog, Rights, Session
+
+    from ..schema.base import SchemaBase
 
 Function = Callable[..., object]
 Caller = Callable[["Session | None", list[object], dict[str, object]], object]  # (session, columns, arguments)

@@ -14,20 +14,6 @@ from collections.abc import Mapping, Sequence
 from graphql import FieldNode
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext.json_writer import JsonShape
-from phantomdb.frontends.graphql.coercion import ArgumentsReader
-from phantomdb.frontends.graphql.fields.basic import where
-from phantomdb.frontends.graphql.fields.columns import columns_of, name_column
-from phantomdb.frontends.graphql.fields.combinations import changes_of, combinations_of
-from phantomdb.frontends.graphql.fields.writing import require_room
-from phantomdb.frontends.graphql.library import VariableValues
-from phantomdb.frontends.graphql.limits import WRITE_FEWER, Meter
-from phantomdb.frontends.graphql.planning.calls import ReturnedSource
-from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource, Run, Selection
-from phantomdb.frontends.graphql.planning.records import stored_value
-from phantomdb.frontends.graphql.planning.slots import with_slots
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.plugin import (
     Builder,
     Composite,
@@ -40,6 +26,21 @@ from phantomdb.plugin import (
     record_of,
     service,
 )
+
+from .._ext.json_writer import JsonShape
+from ..coercion import ArgumentsReader
+from ..library import VariableValues
+from ..limits import WRITE_FEWER, Meter
+from ..planning.calls import ReturnedSource
+from ..planning.compiler import Arguments, Compiler, RowSource, Run, Selection
+from ..planning.records import stored_value
+from ..planning.slots import with_slots
+from ..schema.base import SchemaBase
+from ..schema.model import Attribute, Entity
+from .basic import where
+from .columns import columns_of, name_column
+from .combinations import changes_of, combinations_of
+from .writing import require_room
 
 _ASSIGNED = {"inc": "{0} + {1}", "merge": "coalesce({0}::jsonb || {1}::jsonb, {1}::jsonb)", "append": "{0} || {1}"}
 

@@ -32,8 +32,10 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext import json_writer
-from phantomdb.frontends.graphql._ext.json_writer import (
+from phantomdb.plugin import BIGINT, HIDDEN, JSON, FeatureNotSupported, LiveUpdate, Table, plan
+
+from .._ext import json_writer
+from .._ext.json_writer import (
     ConstantShape,
     ConvertedShape,
     JsonShape,
@@ -41,10 +43,9 @@ from phantomdb.frontends.graphql._ext.json_writer import (
     ObjectShape,
     ValueShape,
 )
-from phantomdb.frontends.graphql.fields.basic import rows_of, select_rows
-from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS
-from phantomdb.frontends.graphql.planning.calls import Origin
-from phantomdb.frontends.graphql.planning.compiler import (
+from ..limits import TOO_MANY_ROWS
+from ..planning.calls import Origin
+from ..planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,
     Arguments,
@@ -54,12 +55,12 @@ from phantomdb.frontends.graphql.planning.compiler import (
     SchemaField,
     Selection,
 )
-from phantomdb.frontends.graphql.planning.conditions import Slot
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.comments import READ, tags_of
-from phantomdb.frontends.graphql.schema.model import Entity, column_names
-from phantomdb.frontends.graphql.schema.scalars import scalar_of, shape_in_json
-from phantomdb.plugin import BIGINT, HIDDEN, JSON, FeatureNotSupported, LiveUpdate, Table, plan
+from ..planning.conditions import Slot
+from ..schema.base import SchemaBase
+from ..schema.comments import READ, tags_of
+from ..schema.model import Entity, column_names
+from ..schema.scalars import scalar_of, shape_in_json
+from .basic import rows_of, select_rows
 
 if TYPE_CHECKING:
     from phantomdb.plugin import Catalog, Session, Subscription

@@ -21,18 +21,19 @@ from typing import Any
 
 from graphql import GraphQLError
 
-from phantomdb.frontends.graphql.fields.basic import has_related, require_conditions, where
-from phantomdb.frontends.graphql.fields.columns import Row, Values, columns_of, name_column
-from phantomdb.frontends.graphql.fields.combinations import changes_of, combinations_of, combined
-from phantomdb.frontends.graphql.library import VariableValues
-from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS, Meter
-from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource, Run, Selection
-from phantomdb.frontends.graphql.planning.conditions import Slot, has_key
-from phantomdb.frontends.graphql.planning.slots import type_of, with_slots
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.inputs import UPSERT_BY, takes_upsert_by
-from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Junction, Relation
 from phantomdb.plugin import InsufficientPrivilege, QueryError, RowNotWanted, RowStatement, Type, plan
+
+from ..library import VariableValues
+from ..limits import TOO_MANY_ROWS, Meter
+from ..planning.compiler import Arguments, Compiler, RowSource, Run, Selection
+from ..planning.conditions import Slot, has_key
+from ..planning.slots import type_of, with_slots
+from ..schema.base import SchemaBase
+from ..schema.inputs import UPSERT_BY, takes_upsert_by
+from ..schema.model import Attribute, Entity, Junction, Relation
+from .basic import has_related, require_conditions, where
+from .columns import Row, Values, columns_of, name_column
+from .combinations import changes_of, combinations_of, combined
 
 Written = list[tuple[bytes, Row]]  # (row key, row)
 

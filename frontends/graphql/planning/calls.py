@@ -6,11 +6,12 @@ from collections.abc import Sequence
 
 from graphql import GraphQLError
 
-from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource
-from phantomdb.frontends.graphql.planning.records import planned_value
-from phantomdb.frontends.graphql.schema.model import Entity, Relation
-from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.plugin import BIGINT, BOOL, Table, Type, array, plan
+
+from ..schema.model import Entity, Relation
+from ..schema.routines import Routine
+from .compiler import Arguments, Compiler, RowSource
+from .records import planned_value
 
 Origin = Relation | Routine | None  # of the rows of a field: a relation, a function, or the whole table
 

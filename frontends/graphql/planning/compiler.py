@@ -46,19 +46,20 @@ from graphql import (
 )
 from msgspec import Struct, field
 
-from phantomdb.frontends.graphql._ext.json_writer import (
+from phantomdb.plugin import ANY, BYTES, FLEXIBLE_KEY, TIMESTAMPTZ, Builder, Kind, Table, View, plan, service, view_rows
+
+from .._ext.json_writer import (
     ConstantShape,
     ConvertedShape,
     JsonShape,
     ListShape,
     ObjectShape,
 )
-from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
-from phantomdb.frontends.graphql.limits import READ_FEWER, Meter
-from phantomdb.frontends.graphql.planning.conditions import value_of
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.model import DOCUMENT, Attribute, Entity, Relation
-from phantomdb.plugin import ANY, BYTES, FLEXIBLE_KEY, TIMESTAMPTZ, Builder, Kind, Table, View, plan, service, view_rows
+from ..library import VariableValues, get_argument_values, get_directive_values
+from ..limits import READ_FEWER, Meter
+from ..schema.base import SchemaBase
+from ..schema.model import DOCUMENT, Attribute, Entity, Relation
+from .conditions import value_of
 
 if TYPE_CHECKING:
     from phantomdb.plugin import RowTransaction, Session, Type

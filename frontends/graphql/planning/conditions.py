@@ -20,9 +20,10 @@ from graphql import GraphQLError
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.frontends.graphql.schema.model import Attribute
-from phantomdb.frontends.graphql.schema.scalars import scalar_of
 from phantomdb.plugin import ANY, BOOL, DOUBLE, JSON, JSON_TEXT, REAL, TEXT, Builder, Kind, Type, array, plan
+
+from ..schema.model import Attribute
+from ..schema.scalars import scalar_of
 
 MANY_ITEMS = 50  # from this length on a list is one value of the plan, as a variable's list is
 

@@ -9,20 +9,21 @@ from typing import Any
 
 from graphql import FieldNode, GraphQLError, GraphQLObjectType, get_named_type
 
-from phantomdb.frontends.graphql._ext import json_writer
-from phantomdb.frontends.graphql._ext.json_writer import (
+from phantomdb.plugin import BOOL, DATE, NUMERIC, TEXT, TIMESTAMP, Kind, plan
+
+from .._ext import json_writer
+from .._ext.json_writer import (
     ConstantShape,
     ConvertedShape,
     JsonShape,
     ObjectShape,
     ValueShape,
 )
-from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Arguments, Compiler, RowSource, Selection
-from phantomdb.frontends.graphql.planning.conditions import combine_conditions, condition, of_class, value_of
-from phantomdb.frontends.graphql.schema.aggregate_functions import result_type
-from phantomdb.frontends.graphql.schema.model import CONNECTIVES, Attribute, Entity, Relation
-from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, shape_of
-from phantomdb.plugin import BOOL, DATE, NUMERIC, TEXT, TIMESTAMP, Kind, plan
+from ..schema.aggregate_functions import result_type
+from ..schema.model import CONNECTIVES, Attribute, Entity, Relation
+from ..schema.scalars import loose_shape_of, shape_of
+from .compiler import WHOLE_ROW, Arguments, Compiler, RowSource, Selection
+from .conditions import combine_conditions, condition, of_class, value_of
 
 
 class Groups:

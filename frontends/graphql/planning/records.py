@@ -8,13 +8,14 @@ from typing import Any, TypeVar
 
 from graphql import GraphQLError
 
-from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource
-from phantomdb.frontends.graphql.planning.conditions import value_of
-from phantomdb.frontends.graphql.schema.model import Attribute, Entity
-from phantomdb.frontends.graphql.schema.records import type_of_record
-from phantomdb.frontends.graphql.schema.scalars import input_type
 from phantomdb.plugin import BIGINT, BOOL, JSON_TEXT, TEXT, AbstractRange, Builder, Type, caster, plan, record_of
 from phantomdb.plugin import store_in_order as json_of_document
+
+from ..schema.model import Attribute, Entity
+from ..schema.records import type_of_record
+from ..schema.scalars import input_type
+from .compiler import Arguments, Compiler, RowSource
+from .conditions import value_of
 
 T = TypeVar("T")
 _RANGE_FIELDS = "lower", "upper", "lower_inc", "upper_inc", "isempty"  # SQL's functions for the columns of a range

@@ -15,11 +15,12 @@ from typing import NamedTuple
 
 from graphql import GraphQLError
 
-from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource
-from phantomdb.frontends.graphql.planning.conditions import value_of
-from phantomdb.frontends.graphql.schema.model import NEAR, Entity
-from phantomdb.frontends.graphql.schema.scalars import input_type
 from phantomdb.plugin import BIGINT, BOOL, DOUBLE, TEXT, InsufficientPrivilege, Searchable, plan
+
+from ..schema.model import NEAR, Entity
+from ..schema.scalars import input_type
+from .compiler import Arguments, Compiler, RowSource
+from .conditions import value_of
 
 RANK_OFFSET = 60.0
 # Only ranks up to this one are added up; a row without such a rank is scored by its best one. So the first n rows of

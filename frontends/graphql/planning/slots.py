@@ -26,9 +26,6 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql.planning.conditions import Slot
-from phantomdb.frontends.graphql.schema.enums import Labels
-from phantomdb.frontends.graphql.schema.scalars import ALL_SCALARS
 from phantomdb.plugin import (
     ANY,
     FeatureNotSupported,
@@ -38,6 +35,10 @@ from phantomdb.plugin import (
     encode_document,
     type_of_value,
 )
+
+from ..schema.enums import Labels
+from ..schema.scalars import ALL_SCALARS
+from .conditions import Slot
 
 _PLAIN_SCALARS = frozenset(scalar.graphql for scalar in ALL_SCALARS)
 

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, NamedTuple
 from graphql import GraphQLError
 from msgspec import Struct
 
-from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, UnfitValue
-from phantomdb.frontends.graphql.python.types import ListOf, Member, Omittable, PythonType, Record, without_null
 from phantomdb.plugin import JSON_NULL, Unfit
+
+from ..errors import BAD_USER_INPUT, UnfitValue
+from .types import ListOf, Member, Omittable, PythonType, Record, without_null
 
 if TYPE_CHECKING:
     from phantomdb.plugin import AnnotationValidator

@@ -10,15 +10,16 @@ from collections.abc import Mapping, Sequence
 
 from graphql import FieldNode, GraphQLNullableType
 
-from phantomdb.frontends.graphql.fields.basic import key_test
-from phantomdb.frontends.graphql.planning.compiler import Compiler, RowSource, Run, Selection
-from phantomdb.frontends.graphql.planning.conditions import Slot
-from phantomdb.frontends.graphql.planning.slots import type_of
-from phantomdb.frontends.graphql.python.types import Output, PythonType, mismatch
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.model import Entity
-from phantomdb.frontends.graphql.schema.scalars import scalar_of
 from phantomdb.plugin import DEFAULT_SCHEMA, Catalog, TableRow, Type, caster, own_value
+
+from ..fields.basic import key_test
+from ..planning.compiler import Compiler, RowSource, Run, Selection
+from ..planning.conditions import Slot
+from ..planning.slots import type_of
+from ..schema.base import SchemaBase
+from ..schema.model import Entity
+from ..schema.scalars import scalar_of
+from .types import Output, PythonType, mismatch
 
 
 def qualified(name: str) -> str:

@@ -32,14 +32,15 @@ from graphql import (
     GraphQLString,
 )
 
-from phantomdb.frontends.graphql._ext import json_writer
-from phantomdb.frontends.graphql._ext.json_writer import ConstantShape, JsonShape, ListShape, ObjectShape, ValueShape
-from phantomdb.frontends.graphql.errors import UnfitValue
-from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Compiler, Run
-from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.enums import STANDS_FOR, Labels
-from phantomdb.frontends.graphql.schema.scalars import as_generated, loose_shape_of, output_type
 from phantomdb.plugin import Enumeration, Interval, InvalidDefinition, Range, Type, Unfit
+
+from .._ext import json_writer
+from .._ext.json_writer import ConstantShape, JsonShape, ListShape, ObjectShape, ValueShape
+from ..errors import UnfitValue
+from ..planning.compiler import WHOLE_ROW, Compiler, Run
+from ..schema.base import SchemaBase
+from ..schema.enums import STANDS_FOR, Labels
+from ..schema.scalars import as_generated, loose_shape_of, output_type
 
 if TYPE_CHECKING:
     from phantomdb.plugin import AnnotationValidator

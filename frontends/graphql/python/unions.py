@@ -8,10 +8,10 @@ from typing import cast
 
 from graphql import FieldNode, GraphQLNullableType, GraphQLObjectType, GraphQLUnionType
 
-from phantomdb.frontends.graphql._ext.json_writer import ChoiceShape
-from phantomdb.frontends.graphql.planning.compiler import Compiler, Run
-from phantomdb.frontends.graphql.python.types import Named, Output, PythonType, mismatch
-from phantomdb.frontends.graphql.schema.base import SchemaBase
+from .._ext.json_writer import ChoiceShape
+from ..planning.compiler import Compiler, Run
+from ..schema.base import SchemaBase
+from .types import Named, Output, PythonType, mismatch
 
 
 class OneOf(Named):

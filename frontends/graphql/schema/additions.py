@@ -17,9 +17,11 @@ from functools import lru_cache
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.graphql.schema import model
-from phantomdb.frontends.graphql.schema.comments import Tags, tags_of
-from phantomdb.frontends.graphql.schema.model import (
+from phantomdb.plugin import Catalog, KnownFields, Relationship, Table
+
+from . import model
+from .comments import Tags, tags_of
+from .model import (
     RESERVED_ATTRIBUTES,
     ROWS_FIELDS,
     Entity,
@@ -30,10 +32,9 @@ from phantomdb.frontends.graphql.schema.model import (
     reference_tags,
     stem,
 )
-from phantomdb.frontends.graphql.schema.names import Names, field_name
-from phantomdb.frontends.graphql.schema.records import add_objects
-from phantomdb.frontends.graphql.schema.routines import computed_names
-from phantomdb.plugin import Catalog, KnownFields, Relationship, Table
+from .names import Names, field_name
+from .records import add_objects
+from .routines import computed_names
 
 _WARNINGS_KEPT = 1000
 log = logging.getLogger("phantomdb.graphql")

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from phantomdb.frontends.graphql.planning.conditions import has_class
-from phantomdb.frontends.graphql.schema.model import Attribute, Entity
 from phantomdb.plugin import INT, Kind, QueryError, Type, resolve_function
+
+from ..planning.conditions import has_class
+from .model import Attribute, Entity
 
 FUNCTIONS = ("countDistinct", "sum", "avg", "min", "max")
 _UNORDERED = (Kind.ANY, Kind.ARRAY, Kind.BOOL)

@@ -10,12 +10,13 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from graphql import GraphQLList, GraphQLNonNull, GraphQLObjectType
 from msgspec import Struct
 
-from phantomdb.frontends.graphql.limits import Limits
-from phantomdb.frontends.graphql.schema.inputs import Inputs
-from phantomdb.frontends.graphql.schema.lazy import LazySchema
-from phantomdb.frontends.graphql.schema.model import Entity, TypeNames
-from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.plugin import AnyRole, Bounded, Catalog, plan, rights_of
+
+from ..limits import Limits
+from .inputs import Inputs
+from .lazy import LazySchema
+from .model import Entity, TypeNames
+from .routines import Routine
 
 if TYPE_CHECKING:
     from phantomdb.plugin import BoundChange, ProgramFunctions

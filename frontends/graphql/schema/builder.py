@@ -35,38 +35,40 @@ from graphql import (
     specified_directives,
 )
 
-from phantomdb.frontends.graphql.explain import EXPLAIN
-from phantomdb.frontends.graphql.fields.aggregates import Aggregates
-from phantomdb.frontends.graphql.fields.basic import AttributeField, KeyField, RowField, RowsField, ScoreField
-from phantomdb.frontends.graphql.fields.connections import Connections
-from phantomdb.frontends.graphql.fields.functions import function_arguments, function_field
-from phantomdb.frontends.graphql.fields.mutations import (
+from phantomdb.plugin import DEFAULT_SCHEMA, TIMESTAMPTZ, Catalog, KnownFields, Table, rights_of
+
+from ..explain import EXPLAIN
+from ..fields.aggregates import Aggregates
+from ..fields.basic import AttributeField, KeyField, RowField, RowsField, ScoreField
+from ..fields.connections import Connections
+from ..fields.functions import function_arguments, function_field
+from ..fields.mutations import (
     further_mutation_names,
     further_mutations,
     mutation_names,
     mutations,
 )
-from phantomdb.frontends.graphql.fields.nodes import NODE, id_field, node_field
-from phantomdb.frontends.graphql.fields.objects import object_field
-from phantomdb.frontends.graphql.fields.records import record_field
-from phantomdb.frontends.graphql.fields.resolvers import (
+from ..fields.nodes import NODE, id_field, node_field
+from ..fields.objects import object_field
+from ..fields.records import record_field
+from ..fields.resolvers import (
     ComputedField,
     Resolver,
     ResolverField,
     in_catalog,
     unreadable_table,
 )
-from phantomdb.frontends.graphql.fields.subscriptions import LiveField, changes_field, steps_field
-from phantomdb.frontends.graphql.planning.calls import Origin
-from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD
-from phantomdb.frontends.graphql.python.types import NO_TABLE, Named, parts_of
-from phantomdb.frontends.graphql.schema.additions import add_fields
-from phantomdb.frontends.graphql.schema.base import Audience, SchemaBase
-from phantomdb.frontends.graphql.schema.comments import Tags
-from phantomdb.frontends.graphql.schema.compatibility import joined_by
-from phantomdb.frontends.graphql.schema.inputs import common_types, enum_name
-from phantomdb.frontends.graphql.schema.lazy import LazySchema
-from phantomdb.frontends.graphql.schema.model import (
+from ..fields.subscriptions import LiveField, changes_field, steps_field
+from ..planning.calls import Origin
+from ..planning.compiler import SCHEMA_FIELD
+from ..python.types import NO_TABLE, Named, parts_of
+from .additions import add_fields
+from .base import Audience, SchemaBase
+from .comments import Tags
+from .compatibility import joined_by
+from .inputs import common_types, enum_name
+from .lazy import LazySchema
+from .model import (
     DELTAS,
     NODE_ID,
     RESERVED_FIELDS,
@@ -76,11 +78,10 @@ from phantomdb.frontends.graphql.schema.model import (
     entities,
     renewed_entities,
 )
-from phantomdb.frontends.graphql.schema.names import Names, type_name
-from phantomdb.frontends.graphql.schema.rights import entities_of, is_hidden
-from phantomdb.frontends.graphql.schema.routines import Routine, functions_of, routines
-from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
-from phantomdb.plugin import DEFAULT_SCHEMA, TIMESTAMPTZ, Catalog, KnownFields, Table, rights_of
+from .names import Names, type_name
+from .rights import entities_of, is_hidden
+from .routines import Routine, functions_of, routines
+from .scalars import JSON_SCALAR, scalar_of
 
 _DATE_TIME = scalar_of(TIMESTAMPTZ).graphql
 _AS_OF = GraphQLArgument(_DATE_TIME, description="Rows as they were at this moment.")

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 
 from graphql import GraphQLObjectType, GraphQLSchema, find_breaking_changes
 
-from phantomdb.frontends.graphql.schema.model import Entity, Relation
+from .model import Entity, Relation
 
 # Aggregates that take the same attributes share the type of their order, so a new column may give one a type of its
 # own. That still takes variables of the shared type: see Inputs.group_order().

@@ -17,8 +17,9 @@ from graphql import (
     get_named_type,
 )
 
-from phantomdb.frontends.graphql.schema.scalars import scalar_of
 from phantomdb.plugin import NUMERIC
+
+from .scalars import scalar_of
 
 _DECIMAL = scalar_of(NUMERIC).graphql
 

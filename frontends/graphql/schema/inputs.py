@@ -37,10 +37,12 @@ from graphql import (
     GraphQLString,
 )
 
-from phantomdb.frontends.graphql.planning.conditions import AT, PATH_OPERATORS, Operator, operators_of
-from phantomdb.frontends.graphql.schema.aggregate_functions import FUNCTIONS, result_types, type_kind
-from phantomdb.frontends.graphql.schema.enums import STANDS_FOR, Labels, has_names
-from phantomdb.frontends.graphql.schema.model import (
+from phantomdb.plugin import INT, TEXT, Catalog, Enumeration, Kind, Type
+
+from ..planning.conditions import AT, PATH_OPERATORS, Operator, operators_of
+from .aggregate_functions import FUNCTIONS, result_types, type_kind
+from .enums import STANDS_FOR, Labels, has_names
+from .model import (
     AGGREGATE,
     NEAR,
     SEARCH,
@@ -52,11 +54,10 @@ from phantomdb.frontends.graphql.schema.model import (
     TypeNames,
     full_name,
 )
-from phantomdb.frontends.graphql.schema.names import Names, constant_name, type_name
-from phantomdb.frontends.graphql.schema.records import HAS, operators_of_record, type_of_record
-from phantomdb.frontends.graphql.schema.routines import Routine
-from phantomdb.frontends.graphql.schema.scalars import ALL_SCALARS, JSON_SCALAR, output_type, scalar_of
-from phantomdb.plugin import INT, TEXT, Catalog, Enumeration, Kind, Type
+from .names import Names, constant_name, type_name
+from .records import HAS, operators_of_record, type_of_record
+from .routines import Routine
+from .scalars import ALL_SCALARS, JSON_SCALAR, output_type, scalar_of
 
 # (is it descending, do NULLs come first)
 SORT_ORDER = GraphQLEnumType(

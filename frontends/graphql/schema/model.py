@@ -26,8 +26,6 @@ from typing import Any
 
 from msgspec import Struct, field
 
-from phantomdb.frontends.graphql.schema.comments import READ, Tags, tags_of
-from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
 from phantomdb.plugin import (
     ANY,
     DEFAULT_SCHEMA,
@@ -48,6 +46,9 @@ from phantomdb.plugin import (
     plan,
     references_of_views,
 )
+
+from .comments import READ, Tags, tags_of
+from .names import Names, field_name, spelled, type_name
 
 # Types of every schema. The type of a table with such a name ends with an underscore.
 RESERVED_TYPES = frozenset(

@@ -14,7 +14,9 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.graphql.schema.model import (
+from phantomdb.plugin import BOOL, AbstractRange, Catalog, Composite, Type
+
+from .model import (
     RESERVED_ATTRIBUTES,
     Entity,
     Record,
@@ -22,8 +24,7 @@ from phantomdb.frontends.graphql.schema.model import (
     add_view_columns,
     full_name,
 )
-from phantomdb.frontends.graphql.schema.names import Names
-from phantomdb.plugin import BOOL, AbstractRange, Catalog, Composite, Type
+from .names import Names
 
 HAS = "has"  # the condition that a range contains an element
 _RANGE_COLUMNS = "lower", "upper", "lower_inclusive", "upper_inclusive", "is_empty"

@@ -11,9 +11,10 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.graphql.schema.base import Audience
-from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Grants, Relation
 from phantomdb.plugin import Catalog, Rights, Table, View, rights_of
+
+from .base import Audience
+from .model import Attribute, Entity, Grants, Relation
 
 
 def entities_of(catalog: Catalog, audience: Audience, entities: dict[int, Entity]) -> dict[int, Entity]:

@@ -13,8 +13,10 @@ from collections.abc import Callable, Iterator, Mapping
 
 from msgspec import Struct
 
-from phantomdb.frontends.graphql.schema.comments import READ, Tags, tags_of
-from phantomdb.frontends.graphql.schema.model import (
+from phantomdb.plugin import Catalog, Composite, Function, FunctionParameter, Type
+
+from .comments import READ, Tags, tags_of
+from .model import (
     DELTAS,
     RESERVED_ATTRIBUTES,
     ROWS_FIELDS,
@@ -23,9 +25,8 @@ from phantomdb.frontends.graphql.schema.model import (
     TypeNames,
     full_name,
 )
-from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled
-from phantomdb.frontends.graphql.schema.records import entity_of_type, record_entity
-from phantomdb.plugin import Catalog, Composite, Function, FunctionParameter, Type
+from .names import Names, field_name, spelled
+from .records import entity_of_type, record_entity
 
 # Those of lists. A function's argument of such a name gets an underscore at its end, if it returns a set.
 _LIST_ARGUMENTS = frozenset({"where", "orderBy", "limit", "offset", "having", "first", "last", "after", "before"})

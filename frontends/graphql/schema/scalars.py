@@ -48,10 +48,6 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext import json_writer
-from phantomdb.frontends.graphql._ext.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
-from phantomdb.frontends.graphql.errors import OTHER_TYPE
-from phantomdb.frontends.graphql.library import scalar_type
 from phantomdb.plugin import (
     BIGINT,
     BOOL,
@@ -81,6 +77,11 @@ from phantomdb.plugin import (
     document_text,
     read_fraction,
 )
+
+from .._ext import json_writer
+from .._ext.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
+from ..errors import OTHER_TYPE
+from ..library import scalar_type
 
 
 class Scalar(Struct, frozen=True):

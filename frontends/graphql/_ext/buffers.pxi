@@ -1,5 +1,5 @@
 # A growing array of bytes. It begins in the caller's array, and grows by Python's allocator, which the memory budget of
-# a request watches. One owner, who calls buffer_free.
+# a request watches. One owner, who calls buffer_free. Included, since a cimport would need the package's name.
 from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from libc.string cimport memcpy
 
