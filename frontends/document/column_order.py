@@ -17,6 +17,7 @@ from phantomdb.frontends.document import collation
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported
 from phantomdb.frontends.document.values import OrderKey, order_key
 from phantomdb.query.errors import QueryError
+from phantomdb.query.types.registry import is_registered
 from phantomdb.query.values import Interval, Kind, Type, Value, in_documents
 from phantomdb.query.values.keys import part_key
 
@@ -59,10 +60,12 @@ def within(path: str, types: Types) -> dict[str, Type]:
 
 
 def parsed(type_: Type, text: str) -> Value:
-    """The stored value for a text. Raises BadValue."""
+    """The stored value for a text. Raises BadValue, and UndefinedObject if this process lacks the type."""
     try:
         value: Value = type_.data_type.parse(text)
     except QueryError as error:
+        if not is_registered(type_):  # the text may well be a value, so a filter must not take it for none
+            raise
         raise BadValue(str(error)) from None
     return value
 
