@@ -526,7 +526,8 @@ class GraphqlSession:
     def _counter_of(self, operation: Operation) -> RunCounter | None:
         """The texts that share an operation differ in their constants, which no other session may see."""
         if operation.counter is None and self._text is not None and not self._is_listed:
-            operation.counter = self.session.backend.sampled_counter("graphql", self._text)
+            text = self.session.backend.counted_text("graphql", self._text)
+            operation.counter = RunCounter("graphql", text, is_sampled=True)
         return operation.counter
 
 

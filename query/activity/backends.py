@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, TypeVar
 from weakref import WeakValueDictionary, ref
 
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query._ext.state.backend_runs import BackendRuns
 from phantomdb.query.activity.history import TEXT_MAX, History, Statement, Watched
 from phantomdb.query.errors import FeatureNotSupported, SessionTerminated, StatementCancelled
@@ -87,11 +86,11 @@ class Backend(BackendRuns):
         self.all.add(self)
 
     @staticmethod
-    def sampled_counter(language: str, text: str) -> RunCounter:
-        """The counter for the inline runs of all texts that differ from this one only in their constants."""
+    def counted_text(language: str, text: str) -> str:
+        """The text under which all statements are counted that differ from this one only in their constants."""
         from phantomdb.query.activity.texts import normalized
 
-        return RunCounter(language, normalized(language, text[:TEXT_MAX]), is_sampled=True)
+        return normalized(language, text[:TEXT_MAX])
 
     def connect(self, protocol: str, address: str | None, end: Callable[[PhantomError], object] | None = None) -> None:
         """Marks the backend as that of a client's connection, until close()."""
