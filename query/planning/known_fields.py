@@ -339,7 +339,7 @@ class FieldsCache:
         if not table.is_flexible or rows is None or not rows.transaction.core.write_count:
             return inferred
         layout = self._tables.layouts.of(table)
-        own: list[Any] = [layout.decode(*row) for row in rows.space.own_writes(*layout.range(), OWN_ROWS)]
+        own: list[Any] = [layout.decode(*row, rows.space) for row in rows.space.own_writes(*layout.range(), OWN_ROWS)]
         if not own:
             return inferred
         if self._statistics().of(table).row_count == 0:  # without documents the type of _id would be "any"

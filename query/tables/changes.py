@@ -235,7 +235,7 @@ class RowDecoder:
                 last = last or {other: record for other, record, end in batch.changes if end is None}
                 new = self._with_large_values(layout, key, last[key], batch.timestamp)
             else:
-                new = None if value is None else layout.decode(key, value)
+                new = None if value is None else layout.decode(key, value, None)
             if (change := changes.get(key)) is not None:  # written twice
                 changes[key] = change._replace(new=new)
                 continue
@@ -292,7 +292,7 @@ class RowDecoder:
         """The changes of one row, each after its position. Only a row that `is_new` may have been there in between."""
         history, layout = history_of(marks), self._tables.layouts.of(change.table)
         for inserted_at, deleted_at, key, record in history.transients if is_new else ():
-            values = layout.key_values(key, row := layout.decode(key, record))
+            values = layout.key_values(key, row := layout.decode(key, record, None))  # a mark has the whole row
             yield inserted_at, TransientChange(change.table, values, None, row)
             yield deleted_at, TransientChange(change.table, values, row, None)
         yield history.last_at if is_new else history.first_at, change

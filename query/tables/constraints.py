@@ -191,8 +191,7 @@ class Reference(ReferenceRule):
         if rows is not None:
             row = rows.get(self.child, row_key)
         else:
-            record = TransactionKeySpace(core, ROWS_PREFIX).get(key := self.child.key_of(row_key))
-            row = None if record is None else self.child.decode(key, record, core)
+            row = self.child.read(TransactionKeySpace(core, ROWS_PREFIX), self.child.key_of(row_key))
         if row is not None:
             self.require_parent(core, rows, row)
 
@@ -240,8 +239,7 @@ class Reference(ReferenceRule):
             return (
                 (departure, row_key)
                 for departure, row_key in self._for_all_rows.children(core, rows, gone)
-                if (record := space.get(key := self.child.key_of(row_key))) is not None
-                and condition(self.child.decode(key, record, core))
+                if (row := self.child.read(space, self.child.key_of(row_key))) is not None and condition(row)
             )
         children = self._scanned(core, rows, gone) if self._in_child_order is None else self._looked_up(space, gone)
         if self.child.expiry is None:

@@ -140,8 +140,7 @@ class Exclusion:
         return None if any(value is None for value in values) else values
 
     def _stored(self, space: TransactionKeySpace, row_key: bytes) -> Row | None:
-        record = space.get(key := self._layout.key_of(row_key))
-        return None if record is None else self._layout.decode(key, record, space)
+        return self._layout.read(space, self._layout.key_of(row_key))
 
     def _candidates(
         self, space: TransactionKeySpace, probe: Probe, own_key: bytes | None

@@ -285,9 +285,14 @@ class TableLayout:
         """(whole key, record); `row_id` is for tables with a hidden key."""
         return self.keys.prefix + self.row_key(row, row_id), self.record(row)
 
-    def decode(self, key: bytes, record: bytes, source: RowSource | None = None) -> Row:
+    def read(self, source: TransactionKeySpace | Snapshot, key: bytes) -> Row | None:
+        """The stored row at a whole key, even if it has expired."""
+        record = source.get(key)
+        return None if record is None else self.decode(key, record, source)
+
+    def decode(self, key: bytes, record: bytes, source: RowSource | None) -> Row:
         """The row with this whole key and record; columns added after it was written have their `missing` value.
-        `source` has given the record, and gives its large values; without it they are a CorruptionError."""
+        `source` has given the record, and gives its large values. None is only for a record that cannot have any."""
         if source is not None and tag_count(record):
             record = LargeValues(source).record(key, record, self._fields_of(self.positions))
         if self._dropped:

@@ -174,8 +174,8 @@ def row_locks(space: TransactionKeySpace, layout: TableLayout, key: bytes, mode:
     entries in the unique indexes that a foreign key can use: there a child looks for its parent, and a change of
     these columns is a delete."""
     locks, indexes = [(_ROWS + key, mode)], layout.referable_indexes
-    if locks_entries(layout, mode) and (record := space.get(key)) is not None:
-        row, row_key = layout.decode(key, record, space), key[len(layout.keys.prefix) :]
+    if locks_entries(layout, mode) and (row := layout.read(space, key)) is not None:
+        row_key = key[len(layout.keys.prefix) :]
         locks += [(_ROWS + entry, mode) for index in indexes for entry in index.entries(row, row_key)]
     return locks
 
@@ -374,12 +374,8 @@ class RowTransaction(RowsFields):
 
     def get(self, layout: TableLayout, row_key: bytes) -> Row | None:
         """The row, or None if it does not exist or has expired."""
-        key = layout.key_of(row_key)
-        record = self.space.get(key)
-        if record is None:
-            return None
-        row = layout.decode(key, record, self.space)
-        return row if layout.expiry is None or layout.expiry.is_alive(row, self.now) else None
+        row = layout.read(self.space, layout.key_of(row_key))
+        return row if row is None or layout.expiry is None or layout.expiry.is_alive(row, self.now) else None
 
     def scan(
         self, layout: TableLayout, start: bytes | None = None, stop: bytes | None = None, *, reverse: bool = False

@@ -101,7 +101,7 @@ def test_a_decoded_row_equals_the_encoded_one(given_: tuple[Table, list[tuple[An
         key, record = layout.encode(row, number if table.has_hidden_key else None)
         assert key.startswith(b"\0\0\0\7")
         assert layout.range()[0] < key < layout.range()[1]
-        assert same(layout.decode(key, record), row)
+        assert same(layout.decode(key, record, None), row)
 
 
 def _order(value: Any, type_: Type) -> Any:

@@ -233,7 +233,7 @@ def test_paths_and_arrays_get_their_index_entries(house: House) -> None:
     with house.transaction() as rows:
         layout = rows.layout(table)
         path, xs, _ = layout.indexes
-        assert path.values(layout.decode(*next(rows.space.scan(*layout.range())))) == [(1,)]
+        assert path.values(layout.decode(*next(rows.space.scan(*layout.range())), None)) == [(1,)]
         assert sorted(value[0] for value in xs.values(house.rows(table)[0])) == [1, 2, 3]
         index = layout.index(tags)
         for wanted, ids in (("q", [1, 4]), ("p", [1]), (None, [2, 3, 4])):

@@ -119,7 +119,7 @@ class House:
             for index in layout.indexes:
                 wanted: dict[bytes, bytes] = {}
                 for key, record in stored:
-                    wanted |= index.entries(layout.decode(key, record), key[4:])
+                    wanted |= index.entries(layout.decode(key, record, None), key[4:])
                 found = dict(rows.space.scan(index.keys.start, index.keys.stop))
                 assert found == wanted, index.index.name
                 for key, value in found.items():
