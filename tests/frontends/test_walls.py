@@ -70,7 +70,7 @@ def python(*arguments: object, cwd: Path, **environment: str) -> str:
 
 @pytest.mark.slow
 def test_graphql_plugs_in_as_a_wheel_of_its_own(tmp_path: Path) -> None:
-    source, wheels, plugins, host = (tmp_path / name for name in ("graphql", "wheels", "plugins", "host"))
+    source, wheels, plugins, host = (tmp_path / name for name in ("source", "wheels", "plugins", "host"))
     shutil.copytree(GRAPHQL, source, ignore=shutil.ignore_patterns("*.so", "__pycache__"))
     pip, alone = ("-m", "pip", "--quiet", "--disable-pip-version-check", "--no-cache-dir"), ("--no-index", "--no-deps")
     python(*pip, "wheel", *alone, "--no-build-isolation", "-w", wheels, source, cwd=tmp_path, CFLAGS="-O0")

@@ -8,7 +8,7 @@
 
 A relation to a single row has the name of the column without "_id"; if there is no such column or the name is taken,
 the name of the target "By" the columns (airlineByCode). A relation to many rows has the name of the other table, with
-"By" the columns if that table has several keys to this one. Views have the relations that views.py finds. Comments may
+"By" the columns if that table has several keys to this one. Views have the relations of their tables. Comments may
 give other names (comments.py), and additions.py adds the fields that must take no name from these.
 
 Derived names may collide: the table member_groups and the groups of member are both memberGroups. The older of the two,
