@@ -11,6 +11,9 @@ from textwrap import dedent
 import pytest
 
 import phantomdb
+from phantomdb.errors import FeatureNotSupported
+from phantomdb.query import BUNDLED
+from phantomdb.query.plugins import GROUP, frontend
 from tests.support.frontends import installed
 from tests.support.paths import ROOT
 
@@ -97,3 +100,10 @@ def test_stored_definitions_read_the_catalog_in_a_process_that_runs_no_sql(tmp_p
             ALTER TABLE note ENABLE ROW LEVEL SECURITY;
             CREATE POLICY own ON note USING (pg_has_role(role, 'MEMBER'))""")
     run(tmp_path, program)
+
+
+def test_a_bundled_frontend_that_lacks_a_module_is_reported_as_broken(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setitem(BUNDLED[GROUP], "needy", "needy:Frontend")
+    with installed(tmp_path, {"needy": "import no_such_module"}, {}):
+        with pytest.raises(FeatureNotSupported, match=r'"needy" .* cannot be loaded .*no_such_module'):
+            frontend("needy")
