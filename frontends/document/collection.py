@@ -20,6 +20,7 @@ from pymongo.operations import IndexModel, SearchIndexModel
 from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult
 
 from phantomdb.core.errors import LimitExceeded
+from phantomdb.frontends.document.arguments import CollectionHandle
 from phantomdb.frontends.document.calls import bulk, parts
 from phantomdb.frontends.document.calls.distinct import one_of_each
 from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
@@ -68,12 +69,10 @@ from phantomdb.query.catalog.kinds.dropping import drop_objects
 from phantomdb.query.catalog.work import Change
 from phantomdb.query.engine.counts import FEW_ROWS, row_count
 from phantomdb.query.errors import UniqueViolation
-from phantomdb.query.plugins.documents import CollectionHandle
 from phantomdb.query.support.hints import lead as add_hints
 
 if TYPE_CHECKING:
-    from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.plugins.documents import (
+    from phantomdb.frontends.document.arguments import (
         AggregateOptions,
         CollationArgument,
         FindOneOptions,
@@ -84,6 +83,7 @@ if TYPE_CHECKING:
         Transaction,
         UpdateArgument,
     )
+    from phantomdb.query.catalog.objects import Table
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.tables.rows import RowTransaction
 

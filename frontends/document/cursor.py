@@ -36,9 +36,9 @@ from phantomdb.frontends.document.values import Document
 from phantomdb.query.support.hints import lead as add_hints
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.document.arguments import CollationArgument, Hint, Transaction
     from phantomdb.frontends.document.calls.runner import CollectionRunner
     from phantomdb.frontends.document.storage.documents import Documents
-    from phantomdb.query.plugins.documents import CollationArgument, Hint, Transaction
 
 SortArgument = str | Mapping[str, object] | Iterable[str | Sequence[object]]
 # Arguments without effect: how servers keep and send results, and agree on an index.

@@ -17,8 +17,8 @@ from phantomdb.frontends.document.stages.compiler import Pipeline
 from phantomdb.frontends.document.watching import ChangeStream
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.document.arguments import CollationArgument, Transaction
     from phantomdb.frontends.document.values import Document, Timestamp
-    from phantomdb.query.plugins.documents import CollationArgument, Transaction
     from phantomdb.query.sessions.session import Session
 
 

@@ -76,8 +76,8 @@ from phantomdb.query.errors import InsufficientPrivilege, StatementTimeout
 from phantomdb.query.support.library_contents import require_library
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.document.arguments import Hint
     from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.plugins.documents import Hint
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.tables.rows import RowTransaction
 

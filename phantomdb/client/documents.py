@@ -25,6 +25,7 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, Method, Operation, Source
 from phantomdb.client.streams import EventFeed, RemoteChangeStream
 from phantomdb.client.upkeep import value_of
+from phantomdb.frontends.document.arguments import CollectionHandle
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import CommandCursor, Cursor
 from phantomdb.frontends.document.database import DocumentDatabase
@@ -33,7 +34,6 @@ from phantomdb.frontends.document.storage.names import check_name
 from phantomdb.frontends.document.values import Document, InvalidDocument
 from phantomdb.protocol import answers
 from phantomdb.protocol.errors import NotSendable
-from phantomdb.query.plugins.documents import CollectionHandle
 from phantomdb.query.support.signatures import Unbound, like
 
 if TYPE_CHECKING:

@@ -21,8 +21,8 @@ from phantomdb.frontends.document.storage.documents import Documents, NotPlain, 
 from phantomdb.frontends.document.values import MISSING, Document
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.document.arguments import CollationArgument, Hint, Transaction, UpdateArgument
     from phantomdb.frontends.document.cursor import SortArgument
-    from phantomdb.query.plugins.documents import CollationArgument, Hint, Transaction, UpdateArgument
 
 
 class Requests:

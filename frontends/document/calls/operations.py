@@ -25,7 +25,7 @@ from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document
 
 if TYPE_CHECKING:
-    from phantomdb.query.plugins.documents import CollationArgument, Hint, UpdateArgument
+    from phantomdb.frontends.document.arguments import CollationArgument, Hint, UpdateArgument
     from phantomdb.query.tables.layout import TableLayout
 
 FilterArgument = Mapping[str, object]

@@ -22,9 +22,9 @@ from phantomdb.frontends.document.storage.names import find
 from phantomdb.query._ext.rows.spilling.spool import spooled
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.document.arguments import Hint
     from phantomdb.frontends.document.stages.compiler import Pipeline
     from phantomdb.frontends.document.values import Document
-    from phantomdb.query.plugins.documents import Hint
     from phantomdb.query.sessions.session import Session
 
 T = TypeVar("T")

@@ -27,9 +27,9 @@ from phantomdb.query.roles import Role
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.transactions import KeyTransaction
+    from phantomdb.frontends.document.arguments import Transaction
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.plugins.documents import Transaction
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.support.shortcuts import Reason
     from phantomdb.query.tables.rows import RowTransaction

@@ -24,6 +24,7 @@ from bson import Decimal128
 from msgspec.structs import replace
 
 from phantomdb.frontends.document import values
+from phantomdb.frontends.document.arguments import Projection
 from phantomdb.frontends.document.column_order import (
     SortKeys,
     TypedDirection,
@@ -41,7 +42,6 @@ from phantomdb.frontends.document.datetimes import in_utc
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.conjuncts import has_operators
 from phantomdb.query.errors import QueryError
-from phantomdb.query.plugins.documents import Projection
 from phantomdb.query.values import DOUBLE, Interval, Kind, Type, array, in_documents
 from phantomdb.query.values.casts import caster
 from phantomdb.query.values.numbers import to_real

@@ -42,7 +42,7 @@ from phantomdb.query.values import ANY
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query.plugins.documents import Hint, IndexKeys
+    from phantomdb.frontends.document.arguments import Hint, IndexKeys
 
 Sort = Sequence[tuple[str, int]]
 _OPERATORS = {"eq": "=", "missing": "=", "in": "=", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}

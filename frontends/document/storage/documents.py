@@ -49,12 +49,12 @@ from phantomdb.query.tables.writer import TableWriter
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.frontends.document.arguments import Hint
     from phantomdb.frontends.document.search.text import TextSearch
     from phantomdb.query._ext.rows.documents.writer import DocumentWriter
     from phantomdb.query._ext.rows.index_search import EntryReader
     from phantomdb.query.catalog.objects import Index
     from phantomdb.query.engine import QueryEngine
-    from phantomdb.query.plugins.documents import Hint
 
 FIRST_BATCH = 20  # documents read at once: few at first, then more
 MOST_BATCH = 1000

@@ -21,11 +21,11 @@ from phantomdb.query.plans import plan
 from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.document.arguments import Hint
     from phantomdb.frontends.document.values import Document
     from phantomdb.query._ext.rows.index_search import EntryReader
     from phantomdb.query.catalog.objects import Index
     from phantomdb.query.indexes.keys import Row
-    from phantomdb.query.plugins.documents import Hint
     from phantomdb.query.sessions.session import Session
 
 _ONLY_WRITE = ("$set", "$setOnInsert", "$currentDate")  # the operators that do not read what they replace

@@ -1,4 +1,4 @@
-"""The types of the arguments of a collection's methods, which frontends/document/collection.py defines."""
+"""The types of the arguments of a collection's methods, which collection.py defines."""
 
 from __future__ import annotations
 
