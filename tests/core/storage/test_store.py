@@ -11,7 +11,8 @@ from phantomdb.core.storage.store import Store
 from tests.support.paths import environment
 
 UNCLOSED = """
-import sys, threading
+import atexit, sys, threading
+atexit.register(lambda: print(store.is_closed))  # the first to register runs last
 from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.store import Store
 
@@ -59,6 +60,6 @@ def test_a_feed_returns_a_transaction_as_one_batch(db):
 def test_a_program_that_ends_without_close_is_silent_and_keeps_its_data(tmp_path):
     command = [sys.executable, "-Pc", UNCLOSED, tmp_path]
     done = subprocess.run(command, env=environment(), capture_output=True, text=True, timeout=120, check=False)
-    assert (done.stderr, done.returncode) == ("", 0)
+    assert (done.stdout, done.stderr, done.returncode) == ("True\n", "", 0)
     with Store.open(tmp_path) as store:
         assert store.kv.get(b"key") == b"value"
