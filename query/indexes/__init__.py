@@ -9,4 +9,6 @@ layout.py       the entries of one index, as keys and values of the store; keys.
 access.py       a way to read a table, which a method offers to the planner
 conditions.py   the conditions of a query that are about the parts of an index; terms.py, those for ordered keys
 formats.py      how an index records the format of its entries
+
+The room may import catalog and what stands below it.
 """

@@ -1,1 +1,4 @@
-"""The budget of memory: its shares, what statements claim of it, and who holds what."""
+"""Work on more rows than memory may hold, within the claims of query/memory_account.py.
+
+The room may import the extensions for rows, and what stands below them.
+"""

@@ -1,1 +1,4 @@
-"""Small tools of the query layer that know no table: caches, cancellation, budgets, encodings."""
+"""Small tools of the query layer that know no table: caches, cancellation, budgets, encodings.
+
+Of query/ the room imports only errors.
+"""

@@ -179,9 +179,9 @@ class TsvectorTrigger(BlockTrigger):
 
     @cached_property
     def _updated(self) -> Callable[[Sequence[Value]], Sequence[Value]]:
-        update: Callable[[Sequence[Value]], Sequence[Value]]
-        update = service("tsvector_update_trigger")(self.table, self.trigger)
-        return update
+        make: Callable[[Table, Trigger], Callable[[Sequence[Value]], Sequence[Value]]]
+        make = service("tsvector_update_trigger")
+        return make(self.table, self.trigger)
 
     def is_for(self, event: Event, assigned: Collection[int]) -> bool:
         unassigned = {column.name for at, column in enumerate(self.table.columns) if at not in assigned}

@@ -18,6 +18,8 @@
     array        list of one element type          element by element, the shorter first
 
 Types are values that can be compared and hashed. The numbers of Kind are stored on disk and never change.
+
+The room may import context, types, support and errors.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Plain Python definitions of the functions in query/_ext/kernels/, against which their tests compare them."""
+"""Plain Python definitions of the kernels in query/_ext/, against which their tests compare them."""

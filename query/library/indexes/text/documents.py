@@ -25,9 +25,9 @@ from phantomdb.query.indexes.keys import OrderedKeys
 from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.indexes.method import IndexMethod, Part, Ranking, Search
 from phantomdb.query.indexes.registry import register_index_method
+from phantomdb.query.indexes.scoring import SCORE
 from phantomdb.query.library._ext.search.postings import add_counts
 from phantomdb.query.library.indexes.text.analyzers import ANALYZERS, TEXT_LANGUAGES, analyzer, shortened
-from phantomdb.query.library.indexes.text.bm25 import SCORE
 from phantomdb.query.library.indexes.text.search import Field
 from phantomdb.query.library.indexes.text.selections import Fields, Selection, Word, best_first, terms_of
 from phantomdb.query.library.text_search import configurations

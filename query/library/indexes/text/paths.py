@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import msgpack
 
+from phantomdb.query.indexes import scoring
 from phantomdb.query.indexes.conditions import Condition
 from phantomdb.query.indexes.keys import ID_BYTES, after
 from phantomdb.query.indexes.method import Search
@@ -39,11 +40,11 @@ class TextLists:
         has_policies: bool,
         search: Callable[[IndexMethod, Index, Table], GroupSearch | None],
     ) -> None:
-        self._score = score = bm25.ROW_SCORE if has_policies else bm25.SCORE
+        self._score = score = scoring.ROW_SCORE if has_policies else scoring.SCORE
         self._reader, self._keys, index = reader, layout.keys, layout.index
         self._groups: GroupSearch | None = None
         self._field: Callable[[str], Field]
-        if index.structure == bm25.STRUCTURE:
+        if index.structure == scoring.STRUCTURE:
             parts = bm25.METHOD.parts(index, table)
             names = [table.column_by_id(part.column or 0).name for part in index.columns]
             fields = {name: parts.field(reader, layout.keys, at, score) for at, name in enumerate(names)}
