@@ -140,6 +140,7 @@ class Regcollation(_ObjectName):
 
 # The service "types", by which the registry finds these.
 TYPES: dict[str, type[DataType]] = {
-    **{definition.name: definition for definition in (*_ObjectName.__subclasses__(), TypeName)},
+    **{definition.name: definition for definition in _ObjectName.__subclasses__()},
+    TypeName.name: TypeName,
     **dict.fromkeys(STORED_NAMES, StoredName),
 }
