@@ -56,6 +56,7 @@ class EqualityClass(IntervalClass):
     name = "equality_ops"
     operators = frozenset({"="})
     is_in_front = True
+    is_fallback = True  # ranges and networks are comparable too
 
     def takes(self, type_: Type) -> bool:
         is_container = type_.kind in (Kind.ARRAY, Kind.JSON, Kind.ANY)  # other methods search for their parts

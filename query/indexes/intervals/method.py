@@ -130,4 +130,4 @@ class Intervals(IndexMethod):
 
 
 register_index_method(Intervals())
-register_operator_class(_EQUALITY)  # before those of ranges and networks: a later class is preferred
+register_operator_class(_EQUALITY)
