@@ -62,7 +62,6 @@ from phantomdb.query.catalog.keys import (
     upkeep_key,
     usages_key,
 )
-from phantomdb.query.catalog.newer import newer_part, without_descriptions, without_storage
 from phantomdb.query.catalog.objects import (
     CatalogObject,
     Database,
@@ -416,6 +415,8 @@ class CatalogCache:
     def change(self, transaction: KeyTransaction, catalog: Catalog, private: Container[int] = ()) -> None:
         """From here on the transaction sees `catalog`, derived from what at() returned; all others see it after the
         commit. If this raises, the transaction must be rolled back, at least to an earlier savepoint."""
+        from phantomdb.query.catalog.newer import without_descriptions, without_storage
+
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         before = self.at(transaction)
         allowed = self._store.allowed_format()
@@ -454,6 +455,8 @@ class CatalogCache:
         allowed = store.allowed_format()
         if allowed == store.format == FORMAT_VERSION:
             return
+        from phantomdb.query.catalog.newer import newer_part
+
         for item in filter(None, map(catalog.objects.get, catalog.objects.differences(before.objects))):
             newer = newer_part(encoded(changed_part(item, before.objects.get(item.id))))  # the rest has been checked
             data = encoded(item)

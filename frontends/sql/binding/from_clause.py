@@ -14,7 +14,6 @@ from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding import collections
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
-from phantomdb.frontends.sql.binding.missing_rows import optional
 from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
 from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, text_of
@@ -143,10 +142,13 @@ class FromBinder:
                 )
             is_lateral = False
         first, second = left.plan, right.plan
-        if kind in (plan.JoinKind.RIGHT, plan.JoinKind.FULL):
-            first = optional(self.queries, first, left.scope.relations, self._statement)
-        if kind in (plan.JoinKind.LEFT, plan.JoinKind.FULL):
-            second = optional(self.queries, second, right.scope.relations, self._statement)
+        if kind in (plan.JoinKind.LEFT, plan.JoinKind.RIGHT, plan.JoinKind.FULL):
+            from phantomdb.frontends.sql.binding.missing_rows import optional
+
+            if kind is not plan.JoinKind.LEFT:
+                first = optional(self.queries, first, left.scope.relations, self._statement)
+            if kind is not plan.JoinKind.RIGHT:
+                second = optional(self.queries, second, right.scope.relations, self._statement)
         return FromItem(plan.Join(kind, first, second, bound, is_lateral), scope)
 
     def _using(

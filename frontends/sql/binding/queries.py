@@ -21,8 +21,6 @@ from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, ValuesColum
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.from_clause import FromBinder
 from phantomdb.frontends.sql.binding.grouping import Grouping, told_apart
-from phantomdb.frontends.sql.binding.locks import bind_locks
-from phantomdb.frontends.sql.binding.recursion import in_order, relation_names, require_ending
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
 from phantomdb.frontends.sql.binding.select_list import Outputs, output_types, referenced_item, select_item
 from phantomdb.frontends.sql.binding.set_returning import with_set_calls
@@ -39,7 +37,6 @@ from phantomdb.query.errors import (
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import is_untyped, type_of_all
 from phantomdb.query.plans.facts import SET_CALL, VOLATILE, facts, traits_of
-from phantomdb.query.plans.locks import locked
 from phantomdb.query.plans.rewrite import outputs, walk
 from phantomdb.query.values import BIGINT, INT, Kind, Type
 from phantomdb.query.values.coercion import common_type, undeclared, without_parameters
@@ -101,11 +98,15 @@ class QueryBinder(BaseQueryBinder):
         tables: list[plan.CommonTable] = []
         if self._nesting == 1:
             self._outermost = tables
-        for item in in_order(clause) if clause is not None else ():
+        if clause is None:
+            return tables, depth
+        from phantomdb.frontends.sql.binding.recursion import in_order
+
+        for item in in_order(clause):
             body = item["CommonTableExpr"]
             name, position = body["ctename"], body.get("location")
             if "search_clause" in body or "cycle_clause" in body:
-                if clause is None or not clause.get("recursive") or not _is_recursive(body["ctequery"], name):
+                if not clause.get("recursive") or not _is_recursive(body["ctequery"], name):
                     raise SyntaxFailure("WITH query is not recursive", position=position)
                 from phantomdb.frontends.sql.binding.search_cycle import with_search_columns
 
@@ -114,7 +115,7 @@ class QueryBinder(BaseQueryBinder):
                 raise DuplicateAlias(f'WITH query name "{name}" specified more than once', position=position)
             names = names_of(body.get("aliascolnames", []))
             number, query = self.new_table(), body["ctequery"]
-            if clause is not None and clause.get("recursive") and _is_recursive(query, name):
+            if clause.get("recursive") and _is_recursive(query, name):
                 table, shown = self._recursive_table(number, name, names, query["SelectStmt"], outer, body)
             else:
                 bound = self.bind(query, outer) if "SelectStmt" in query else self._modify(number, query, position)
@@ -196,6 +197,8 @@ class QueryBinder(BaseQueryBinder):
         finally:
             self.common.pop()
         if body.get("all"):  # UNION ends when a row comes again
+            from phantomdb.frontends.sql.binding.recursion import require_ending
+
             require_ending(step.plan, number, position)
         if len(step.columns) != len(first.columns):
             raise SyntaxFailure("each UNION query must have the same number of columns", position=position)
@@ -317,7 +320,11 @@ class QueryBinder(BaseQueryBinder):
         where = None
         if "whereClause" in body:
             where = ExpressionBinder(self, source.scope, c.WHERE).condition(body["whereClause"])
-        locks = bind_locks(self, body, source, from_binder.leaves) if "lockingClause" in body else []
+        locks = []
+        if "lockingClause" in body:
+            from phantomdb.frontends.sql.binding.locks import bind_locks
+
+            locks = bind_locks(self, body, source, from_binder.leaves)
         tree = plan.Filter(source.plan, where) if where is not None else source.plan
         binder = ExpressionBinder(self, source.scope, c.SELECT, windows)
         source.scope.has_grouping_sets = any("GroupingSet" in node for node in body.get("groupClause", ()))
@@ -367,7 +374,11 @@ class QueryBinder(BaseQueryBinder):
             [lock.key for lock in locks],
         )
         query = self._limited(plan.Query(tree, names, columns), body, source.scope)
-        return replace(query, plan=locked(query.plan, locks)) if locks else query
+        if not locks:
+            return query
+        from phantomdb.query.plans.locks import locked
+
+        return replace(query, plan=locked(query.plan, locks))
 
     def _order(self, nodes: Sequence[pg.Node], binder: ExpressionBinder, items: NamedColumns) -> list[plan.SortKey]:
         keys = []
@@ -480,5 +491,7 @@ def _has_digits(type_: Type) -> bool:
 
 def _is_recursive(query: pg.Node, name: str) -> bool:
     """Returns whether a UNION reads its own rows."""
+    from phantomdb.frontends.sql.binding.recursion import relation_names
+
     body = query.get("SelectStmt", {})
     return body.get("op") == "SETOP_UNION" and name in relation_names(body["rarg"])
