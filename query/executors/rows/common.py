@@ -29,7 +29,6 @@ from phantomdb.query.executors.rows.parts import (
 )
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import COMMON, LOCKS, SUBQUERY, VOLATILE, facts
-from phantomdb.query.plans.recursion import is_irregular, limit_rounds
 from phantomdb.query.plans.rewrite import walk, with_parts
 from phantomdb.query.values.ordering import equated_by
 
@@ -177,6 +176,8 @@ class CommonTables:
             else assembly.kept(source, table.outputs)
         )
         if kept.step is not None:
+            from phantomdb.query.plans.recursion import is_irregular, limit_rounds
+
             latest = assembly.latest[table.id] = CommonRows(None, ())
             functions = None if table.is_union_all else [equated_by(column.type) for column in table.outputs]
             operator = assembly.operator(kept.step)

@@ -71,7 +71,6 @@ from phantomdb.query.plans.facts import (
     facts,
     traits_of,
 )
-from phantomdb.query.plans.recursion import has_irregular_recursion
 from phantomdb.query.plans.rewrite import outermost, parts_among, walk
 
 if TYPE_CHECKING:
@@ -185,7 +184,11 @@ def prepare(
             if isinstance(table := catalog.get(scan.table), Table):
                 engine.statistics.of(table, core)
     asks = facts(query.plan).traits
-    is_forced = is_forced or bool(asks & (RECORD | EFFECTS)) or has_irregular_recursion(query.plan)
+    is_forced = is_forced or bool(asks & (RECORD | EFFECTS))
+    if not is_forced and facts(query.plan).traits & COMMON:
+        from phantomdb.query.plans.recursion import has_irregular_recursion
+
+        is_forced = has_irregular_recursion(query.plan)
     preparer = _Preparer(catalog, engine, query, is_forced=is_forced)
     preparer.delegates, preparer.counts_trips = delegates, counts_trips
     try:
