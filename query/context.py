@@ -164,7 +164,6 @@ class StatementContext(Struct, frozen=True):
     cancellation: Cancellation | None = None
     caller: tuple[Any, Any] | None = None  # session and rows, for query/activity/
     functions: ProgramFunctions | None = None  # None: the program has registered none
-    has_older_nodes: bool = False  # an upgrade of the cluster is not finalized, so plans must avoid the new types
     thread: int = field(default_factory=get_ident)  # that runs the statement, and alone may use `caller`
     styles: Styles | None = None  # by which texts are read; None: the defaults
 

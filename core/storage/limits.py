@@ -16,7 +16,7 @@ FORMAT_OF_DEFINITIONS: Final = 6  # ... definitions that record more of their me
 FORMAT_OF_LARGE_VALUES: Final = 7  # rows may have tags for values that are stored apart
 FORMAT_OF_BACKLOGS: Final = 8  # scheduled backups may have the backlog of consumers
 FORMAT_VERSION: Final = FORMAT_OF_BACKLOGS
-FORMAT_OF_ROLES: Final = 3  # ... roles, policies, partitions and more: query/catalog/newer.py
+FORMAT_OF_ROLES: Final = 3  # ... roles, policies, partitions and more
 FORMAT_REPLICATED: Final = 2  # of a node that has nothing newer; manifests know no higher one
 FORMAT_ALONE: Final = 1  # of a database that was never replicated
 

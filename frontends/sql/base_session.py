@@ -317,7 +317,7 @@ class BaseSqlSession(ABC):
     def dependencies(self, names: Names, statement: plan.Statement) -> Dependencies | None:
         """Returns what a statement needs of the catalog that it was bound with, or None if no other may use it."""
         engine = self.session.engine
-        if not engine.shortcuts.are_on or engine.has_older_nodes or names.fields.versions:
+        if not engine.shortcuts.are_on or names.fields.versions:
             return None
         return Dependencies(statement, names.catalog, tuple(names.used), names.looked_up)
 
@@ -381,7 +381,6 @@ class BaseSqlSession(ABC):
                 catalog=names.catalog,
                 role=self.session.identity.role,
                 functions=self.session.engine.functions,
-                has_older_nodes=self.session.engine.has_older_nodes,
             )
         )
 

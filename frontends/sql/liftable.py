@@ -92,7 +92,7 @@ def _reader(type_: Type) -> Caster:
 
 
 def _read_oid(text: str) -> int:
-    """Refuses a negative oid, too, which a parameter cannot be while a cluster has nodes of an earlier release."""
+    """Refuses a negative oid, too."""
     number: int = OID.data_type.narrow(caster(TEXT, BIGINT, True)(text), BIGINT)
     return number
 

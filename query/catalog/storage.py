@@ -33,7 +33,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTooOld
 from phantomdb.core.storage.consumers import followed_names
-from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_VERSION
+from phantomdb.core.storage.limits import FORMAT_OF_BACKLOGS, FORMAT_OF_DEFINITIONS
 from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.query.catalog.catalog import IMPLIED, Catalog, changed_keys, changed_part, joined_version
 from phantomdb.query.catalog.codec import decode, encode
@@ -141,29 +141,17 @@ def load(reader: Reader, new_id: Callable[[], int], decoded: dict[bytes, object]
     return catalog
 
 
-def save(
-    keys: TransactionKeySpace,
-    before: Catalog,
-    catalog: Catalog,
-    encode: Callable[[CatalogObject], bytes] = encode,
-    private: Container[int] = (),
-) -> None:
+def save(keys: TransactionKeySpace, before: Catalog, catalog: Catalog, private: Container[int] = ()) -> None:
     """Writes the differences between `before` and `catalog`, which was derived from it. The counters of `private`
     objects stay: see SequenceStore.forget(). Raises CorruptionError if `before` is not what is stored."""
     if load_version(keys) != before.version:  # this also counts the row as read: see the head
         raise CorruptionError("a catalog is saved over one that it was not derived from")
     if catalog.version != before.version:
-        _save_objects(keys, before, catalog, encode, private)
+        _save_objects(keys, before, catalog, private)
         keys.put(VERSION_KEY, version_row(catalog.version))
 
 
-def _save_objects(
-    keys: TransactionKeySpace,
-    before: Catalog,
-    catalog: Catalog,
-    encode: Callable[[CatalogObject], bytes],
-    private: Container[int],
-) -> None:
+def _save_objects(keys: TransactionKeySpace, before: Catalog, catalog: Catalog, private: Container[int]) -> None:
     touched: set[int] = set()  # tables whose incoming foreign keys changed
     for number in catalog.objects.differences(before.objects):
         old, item = before.objects.get(number), catalog.objects.get(number)
@@ -172,7 +160,7 @@ def _save_objects(
         _mark_dropped_user(keys, old, item)
         item = _save_usages(keys, old, _save_restart_counter(keys, old, _save_revoked(keys, old, item)))
         if item is not None:
-            _save_object(keys, old, item, encode(item))
+            _save_object(keys, old, item)
             continue
         if number in IMPLIED:
             keys.put(object_key(number), b"")
@@ -193,13 +181,13 @@ def _save_objects(
     for number in touched:
         target = catalog.objects.get(number)
         if target is not None and target is before.objects.get(number):
-            _save_object(keys, target, target, encode(target))
+            _save_object(keys, target, target)
 
 
-def _save_object(keys: TransactionKeySpace, old: CatalogObject | None, item: CatalogObject, data: bytes) -> None:
+def _save_object(keys: TransactionKeySpace, old: CatalogObject | None, item: CatalogObject) -> None:
     """Stores the object's resolved definitions in a row of their own, which earlier releases pass over. These may
     change the object meanwhile, so that row has the checksum of the one that it belongs to."""
-    keys.put(object_key(item.id), data)
+    keys.put(object_key(item.id), data := encode(item))
     if meanings := _meanings_of(item):
         keys.put(meanings_key(item.id), encode((crc32(data), *meanings)))
     elif old is not None and _meanings_of(changed_part(old, item)):  # the columns that stay have none
@@ -415,20 +403,9 @@ class CatalogCache:
     def change(self, transaction: KeyTransaction, catalog: Catalog, private: Container[int] = ()) -> None:
         """From here on the transaction sees `catalog`, derived from what at() returned; all others see it after the
         commit. If this raises, the transaction must be rolled back, at least to an earlier savepoint."""
-        from phantomdb.query.catalog.newer import without_descriptions, without_storage
-
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         before = self.at(transaction)
-        allowed = self._store.allowed_format()
-        cached: dict[int, tuple[CatalogObject, bytes]] = {}  # the check and save() want the same objects
-
-        def encoded(item: CatalogObject) -> bytes:
-            if item.id not in cached or cached[item.id][0] is not item:
-                kept = item if allowed >= FORMAT_OF_TYPES else without_storage(item)
-                cached[item.id] = item, encode(kept if allowed >= FORMAT_OF_ROLES else without_descriptions(kept))
-            return cached[item.id][1]
-
-        self._require_format(before, catalog, encoded)
+        self._require_format(before, catalog)
         if transaction.holder.locks_tables and transaction.is_pessimistic and not transaction.is_holding:
             if transaction.is_passing:  # a draft relies on locks alone
                 raise RetryableConflict("end this thread's other transaction, whose lock is in the way of a definition")
@@ -441,43 +418,24 @@ class CatalogCache:
             else:
                 stored = _version_of(keys.get_validated(VERSION_KEY))  # the statement must have seen all definitions
             transaction._draft_key = transaction._draft_key or draft_key(os.urandom(8))
-            _save_objects(keys, before, catalog, encoded, private)
+            _save_objects(keys, before, catalog, private)
             keys.put(transaction._draft_key, version_row(stored) + version_row(catalog.version))
         else:
-            save(keys, before, catalog, encoded, private)
+            save(keys, before, catalog, private)
         transaction._changes_catalog = True
         self._recent.put(catalog.version, catalog)
 
-    def _require_format(self, before: Catalog, catalog: Catalog, encoded: Callable[[CatalogObject], bytes]) -> None:
+    def _require_format(self, before: Catalog, catalog: Catalog) -> None:
         """Raises the folder's format if the change needs that. Raises FeatureNotSupported if some node may not read
         it."""
-        store = self._store
-        allowed = store.allowed_format()
-        if allowed == store.format == FORMAT_VERSION:
-            return
-        from phantomdb.query.catalog.newer import newer_part
-
         for item in filter(None, map(catalog.objects.get, catalog.objects.differences(before.objects))):
-            newer = newer_part(encoded(changed_part(item, before.objects.get(item.id))))  # the rest has been checked
-            data = encoded(item)
-            is_older = newer is None or newer[0] <= FORMAT_OF_TYPES
-            if is_older and b"plan." in data and (b"form" in data or b"Enumeration" in data):  # few, so it loads late
-                from phantomdb.query.catalog.dependencies import parts
-                from phantomdb.query.plans.compared_keys import comparison_by_keys
-
-                if (comparison := comparison_by_keys(parts(item))) is not None:
-                    newer = FORMAT_OF_TYPES, comparison
-            if is_older and isinstance(item, Function) and _has_twin(item, catalog):
-                newer = FORMAT_OF_TYPES, "a function for both json and jsonb, or for two types of text"
-            if newer is None:
-                continue
-            needed, part = newer
-            if needed > allowed:
+            needed = _format_for(changed_part(item, before.objects.get(item.id)))  # the rest has been checked
+            if needed > self._store.allowed_format():
                 raise FeatureNotSupported(
-                    f'the older version cannot read the definition of "{item.name}" ({part}): '
+                    f'the cluster has an older format than the definition of "{item.name}" needs: '
                     "upgrade all nodes, then run phantomdb cluster finalize"
                 )
-            store.raise_format(needed)
+            self._store.raise_format(needed)
 
     def has_dropped_user(self, name: str | None = None) -> bool:
         """Whether a user of this name was ever dropped or renamed; without a name, any user."""
@@ -505,6 +463,13 @@ class CatalogCache:
         return self._recent.put(version, load(reader, self._new_id, self._decoded)) if catalog is None else catalog
 
 
+def _format_for(item: CatalogObject) -> int:
+    """Version gating: the format that a folder needs for a definition. A cluster may have nodes of 0.4.0, so a class or
+    field which that release lacks must be found here."""
+    has_namesake = isinstance(item, Table) and any(column.has_namesake for column in item.columns)
+    return FORMAT_OF_BACKLOGS if has_namesake else FORMAT_OF_DEFINITIONS
+
+
 def _require_independent(transaction: KeyTransaction, own: Catalog, stored: Catalog, *, is_late: bool) -> None:
     """Raises RetryableConflict unless a transaction's definitions fit those that were committed since its snapshot."""
     from phantomdb.query.catalog.locks import are_independent
@@ -513,14 +478,3 @@ def _require_independent(transaction: KeyTransaction, own: Catalog, stored: Cata
     assert isinstance(start, Catalog)
     if stored.version != start.version and not are_independent(start, own, stored, is_late=is_late):
         raise RetryableConflict("a related definition has changed since the snapshot; run the transaction again")
-
-
-def _has_twin(function: Function, catalog: Catalog) -> bool:
-    """Whether another function has its name and equal types, which earlier releases take for the same function."""
-    from phantomdb.query.values.coercion import without_parameters
-
-    types = [without_parameters(item.type) for item in function.parameters]
-    return any(
-        other.id != function.id and [without_parameters(item.type) for item in other.parameters] == types
-        for other in catalog.functions(function.schema, function.name)
-    )

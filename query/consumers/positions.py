@@ -15,6 +15,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.storage.consumers import END_KEY, FIRST_KEY, PREFIX, Consumer, decode, encode, followed_names
+from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS
 from phantomdb.core.storage.timestamps import moment_of
 from phantomdb.query.catalog.keys import ID_BYTES, consumer_range
 from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, RoleDefinition
@@ -64,7 +65,7 @@ def create(
     if consumer is not None:
         return consumer.position
     keys, store = _keys_to_write(session, rows), session.engine.store
-    if not session.engine.allows_newest_definitions:
+    if store.allowed_format() < FORMAT_OF_DEFINITIONS:
         raise FeatureNotSupported(
             "nodes of an earlier release keep no changes for consumers; upgrade them, and run `phantomdb cluster"
             " finalize`"

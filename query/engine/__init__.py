@@ -18,7 +18,6 @@ from weakref import WeakMethod
 
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.storage.file_names import COLUMN_COPIES
-from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_TYPES
 from phantomdb.query import memory_account as account
 from phantomdb.query.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table, View
 from phantomdb.query.catalog.upkeep import needs_upkeep
@@ -169,16 +168,6 @@ class QueryEngine:
         from phantomdb.query.tables.upkeep import Upkeep
 
         return Upkeep(self.tables, self.background_context, lambda: self.placement.group_work())  # noqa: PLW0108
-
-    @property
-    def has_older_nodes(self) -> bool:
-        """Whether the cluster may still have nodes that lack the newest types."""
-        return self.store.allowed_format() < FORMAT_OF_TYPES
-
-    @property
-    def allows_newest_definitions(self) -> bool:
-        """Whether all nodes of the cluster read format 6."""
-        return self.store.allowed_format() >= FORMAT_OF_DEFINITIONS
 
     def may_have_outdated_keys(self) -> bool:
         """Whether a table has stems, or a key that is more than plain values in order. These may have an outdated

@@ -282,14 +282,13 @@ class SessionState(SessionFields):
         )
 
     def direct_context(self, catalog: Catalog, sequences: Sequences = WITHOUT_TRANSACTION) -> StatementContext:
-        """Returns the context of a direct run (fast/statements.py), which has no Transaction, and binds nothing that
-        older nodes would have to read."""
+        """Returns the context of a direct run (fast/statements.py), which has no Transaction."""
         identity, scope, rows, engine = self.identity, self.scope, self.transaction_state.rows, self.engine
         return StatementContext(  # by position: twenty names would take three times as long
             self._tables.clock() if rows is None else rows.now, None, scope.timezone, identity.user,
             identity.session_user, identity.role, self.name, scope.search_path, self.backend.number,
             self.configuration or self._configuration(), sequences, WITHOUT_TRANSACTION, WITHOUT_TRANSACTION,
-            catalog, engine.statistics.size_of, self.cancellation, None, engine.functions, False, 0, scope.styles,
+            catalog, engine.statistics.size_of, self.cancellation, None, engine.functions, 0, scope.styles,
         )  # fmt: skip
 
     def statement_time(self, transaction_time: datetime) -> datetime:

@@ -13,7 +13,6 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_TYPES, FORMAT_VERSION
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Column, Index, IndexState, Place, StoredExpression, Table
 from phantomdb.query.catalog.sharding import with_shard_prefix
@@ -48,26 +47,22 @@ _OF_PARTS = ("gin", "gist")  # the methods that look into values
 # -------------------------------------------------------------------- definitions
 
 
-def with_key_formats(before: Catalog, change: Change, allowed_format: int) -> Change:
+def with_key_formats(before: Catalog, change: Change) -> Change:
     """The change, with today's formats and shard prefixes recorded for its new keys. A key whose format the change
-    alters, such as by a column's type, is built again. Until a cluster's upgrade is finalized, keys get the format of
-    the older nodes."""
+    alters, such as by a column's type, is built again."""
     catalog, work = change.catalog, list[RowWork](change.work)
     copied = {item.target for item in work if isinstance(item, CopyRows)}  # their keys are copied as they are
     rewritten = {item.after.id for item in work if isinstance(item, RewriteRows | ConvertColumn)}
-    is_finalized = allowed_format >= FORMAT_OF_TYPES
     moved = {item.table for item in work if isinstance(item, MoveRows)}
     for number in catalog.objects.differences(before.objects):
         table, old = catalog.get(number), before.get(number)
         if not isinstance(table, Table) or number in copied:
             continue
         old = old if isinstance(old, Table) else None
-        if table.has_hidden_key and not is_finalized:  # the older nodes shard it by its row number
-            table = replace(table, shard_prefix=None) if table.shard_prefix else table
-        elif old is None or number in moved or number in rewritten:
+        if old is None or number in moved or number in rewritten:
             table = with_shard_prefix(catalog, table)
         has_same_key = old is not None and _key_types(old) == _key_types(table)
-        formats = table.key_formats if has_same_key else _key_formats(table) if is_finalized else ()
+        formats = table.key_formats if has_same_key else _key_formats(table)
         needs_rewrite = (
             old is not None
             and number not in rewritten
@@ -78,17 +73,13 @@ def with_key_formats(before: Catalog, change: Change, allowed_format: int) -> Ch
         indexes = []
         for index in table.indexes:
             if old is None or index.id not in earlier or not _has_same_types(earlier[index.id], old, index, table):
-                # Nothing stands in for a method that the older nodes lack, so the catalog will refuse it.
-                is_current = is_finalized or not is_built_in(index.method)
-                wanted = current(index, table) if is_current else _as_released(index, table)
+                wanted = current(index, table)
                 if wanted != index and index.id in earlier and not is_written_anew:
                     wanted = _rebuilding(wanted, table, work)
                 index = wanted
             indexes.append(index)
         after = replace(_with_key(table, formats) if is_written_anew else table, indexes=tuple(indexes))
-        after = stems.with_stemmer(after, old)
-        if allowed_format >= FORMAT_OF_DEFINITIONS:
-            after = quoted_texts.with_todays_texts(after, old)
+        after = quoted_texts.with_todays_texts(stems.with_stemmer(after, old), old)
         if old is not None and needs_rewrite:
             work = [RewriteRows(old, after), *[item for item in work if item != MoveRows(number)]]
         if after != catalog.get(number):
@@ -128,12 +119,12 @@ def current(index: Index, table: Table) -> Index:
             return replace(index, structure=structure, key_formats=formats, is_multi_key=False)
     if not is_built_in(index.method):
         raise UndefinedObject(f'access method "{index.method}" has no operator class for a part of "{index.name}"')
-    ordered = _as_released(index, table)
+    ordered = _as_ordered(index, table)
     formats = method_of(ordered, table).key_formats(ordered, table)
     return replace(ordered, key_formats=formats) if formats and ordered.predicate is not _NO_ROWS else ordered
 
 
-def _as_released(index: Index, table: Table) -> Index:
+def _as_ordered(index: Index, table: Table) -> Index:
     """The index as an ordered one of stored values. With gin and gist an array has an entry for each element; other
     values, which may be too long for a key, have none."""
     index = replace(index, structure="", key_formats=())
@@ -198,7 +189,7 @@ def is_outdated(index: Index, table: Table) -> bool:
     return _renewed(index, table) != index
 
 
-def outdated(table: Table, allowed_format: int = FORMAT_VERSION) -> Iterator[int]:
+def outdated(table: Table) -> Iterator[int]:
     """The ids of a table's outdated keys that this process can build again: its own for the primary key, then those of
     indexes, then STEMS and QUOTED_TEXTS."""
     if not all(is_registered(column.type) for column in table.columns):  # today's formats are unknown
@@ -210,7 +201,7 @@ def outdated(table: Table, allowed_format: int = FORMAT_VERSION) -> Iterator[int
             yield index.id
     if stems.has_outdated_stems(table):
         yield stems.STEMS
-    if allowed_format >= FORMAT_OF_DEFINITIONS and quoted_texts.is_quoted(table):
+    if quoted_texts.is_quoted(table):
         yield quoted_texts.QUOTED_TEXTS
 
 

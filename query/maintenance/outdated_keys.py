@@ -40,7 +40,7 @@ def rebuild_outdated(engine: QueryEngine, open_session: Callable[[str], _Session
     """`open_session`: gives a session of the admin in the database of that name."""
     catalog = engine.tables.catalogs.as_of(0)
     tables = [item for item in catalog.objects.values() if isinstance(item, Table)]
-    keys = [(table, key) for table in tables for key in outdated(table, engine.store.allowed_format())]
+    keys = [(table, key) for table in tables for key in outdated(table)]
     for table, number in keys:
         database = catalog.objects[catalog.schema_by_id(table.schema).database]
         try:

@@ -11,7 +11,6 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from phantomdb.query import context
 from phantomdb.query.functions.properties import Operation, Source
 from phantomdb.query.plans import plan
 from phantomdb.query.types.index import NARROW, STORED_NAMES
@@ -24,13 +23,6 @@ class RowBuilder(Protocol):
     def parts(self, value: plan.Expression) -> tuple[Sequence[plan.Expression], plan.Expression]: ...
     def resolve_type(self, expression: plan.Expression, /) -> plan.Expression: ...
     def row(self, type_: Type, fields: Sequence[plan.Expression], is_null: plan.Expression) -> plan.Expression: ...
-
-
-def _has_older_nodes() -> bool:
-    """Whether a node of the cluster may be unable to read these conversions in a definition."""
-    if (running := context.current()).caller is not None:
-        return not running.caller[0].engine.allows_newest_definitions
-    return running.has_older_nodes
 
 
 def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
@@ -46,8 +38,6 @@ def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
         return None if is_number and own == value.value else plan.Literal(target, own)
     if isinstance(value, plan.Call) and target.name == "name" and value.overload.depends_on is Source.USER:
         return None  # a text here, which always fits
-    if _has_older_nodes():  # they lack the function
-        return None
     return plan.Call(target, f"as {target.name}", (value,))
 
 
@@ -107,7 +97,7 @@ def names_in(literal: plan.Literal, target: Type) -> list[str | None] | None:
 
 def column_type(type_: Type) -> Type:
     """Returns the type of a column that is declared as regclass or its like."""
-    return OID if _has_older_nodes() else replace(OID, name=f"stored {type_.name}")
+    return replace(OID, name=f"stored {type_.name}")
 
 
 def shown_type(stored: Type) -> Type:

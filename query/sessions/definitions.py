@@ -58,7 +58,7 @@ def define(
     rows = rows.unguarded
     if least is not Role.READER:
         require_defining(session)
-    change = with_key_formats(rows.catalog, apply(rows.catalog), session.engine.store.allowed_format())
+    change = with_key_formats(rows.catalog, apply(rows.catalog))
     change, needed = _with_owners(session, rows.catalog, change, least)
     if any(isinstance(item, Table) and item.spread_by for item in _changed(rows.catalog, change.catalog)):
         from phantomdb.query.tables.tenants.marks import with_marks

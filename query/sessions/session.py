@@ -647,8 +647,7 @@ class Session(SessionState):
             rows.now, None, scope.timezone, identity.user, identity.session_user, identity.role, self.name,
             scope.search_path, self.backend.number, self.configuration or self._configuration(),
             SessionSequences(self, rows), SessionLocks(self, rows), SessionRoutines(ref(self), ref(rows)), rows.catalog,
-            engine.statistics.size_of, self.cancellation, (self, rows), engine.functions, engine.has_older_nodes,
-            get_ident(), scope.styles,
+            engine.statistics.size_of, self.cancellation, (self, rows), engine.functions, get_ident(), scope.styles,
         )  # fmt: skip
 
     def context(self, rows: RowTransaction) -> AbstractContextManager[None]:

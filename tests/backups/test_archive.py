@@ -99,7 +99,7 @@ def test_roles_come_back_with_the_format_that_they_need(db: phantomdb.Database, 
         db.sql("CREATE ROLE ann")
         writer.add_changes()
     with restored(place) as copy:
-        assert copy.store.format == 3
+        assert copy.store.format == 6
         assert copy.sql("SELECT count(*) FROM pg_roles WHERE rolname = 'ann'").fetchone() == (1,)
 
 

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 from bson.json_util import RELAXED_JSON_OPTIONS, dumps, loads
 
-from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.frontends.document import sharding
 from phantomdb.frontends.document.collation import document_of, locale_of
 from phantomdb.frontends.document.commands import indexes, views
@@ -109,7 +108,7 @@ def create_collection(session: Session, name: str, given: Mapping[str, object], 
 
 def _wanted(session: Session, options: Mapping[str, object]) -> Document:
     """The checked options of create, as _options() will show them."""
-    wanted = _validation(session, options)
+    wanted = _validation(options)
     if flag("capped", options.get("capped", False)):
         if "size" not in options:
             raise InvalidOptions("the 'size' field is required when 'capped' is true")
@@ -145,19 +144,16 @@ def _create_table(session: Session, rows: RowTransaction, name: str, wanted: Doc
         session.define(rows, partial(set_cap, table=table.id, size=wanted["size"], count=wanted.get("max", 0)))
 
 
-def _validation(session: Session, options: Mapping[str, object]) -> Document:
+def _validation(options: Mapping[str, object]) -> Document:
     """The checked options of validation that are given. Raises the errors of a filter."""
     checked: Document = {}
     if "validator" in options:
         if not isinstance(options["validator"], Mapping):
             raise TypeMismatch("the field 'validator' must be an object")
         checked["validator"] = Validator(options["validator"]).specification
-    # Older nodes cannot read these fields, and the defaults need not be stored.
-    keeps_defaults = session.engine.store.allowed_format() >= FORMAT_OF_TYPES
     for name, choices in (("validationLevel", _LEVELS), ("validationAction", _ACTIONS)):
         if name in options:
-            choice = one_of(name, options[name], choices)
-            checked[name] = choice if keeps_defaults or choice != choices[0] else ""
+            checked[name] = one_of(name, options[name], choices)
     return checked
 
 
@@ -207,7 +203,7 @@ def _change_table(session: Session, rows: RowTransaction, table: Table, options:
     if any(option != _IMAGES for option in options) and not session.identity.rights.owns(table):
         session.identity.require(Role.ADMIN, "change definitions")  # before an error tells of indexes or documents
     if any(option in options for option in _VALIDATION):
-        _change_validation(session, rows, table, options)
+        _change_validation(rows, table, options)
     if "cappedSize" in options or "cappedMax" in options:
         if table.cap is None:
             raise InvalidOptions("Collection must be capped.")
@@ -228,7 +224,7 @@ def _change_validation(session: Session, rows: RowTransaction, table: Table, opt
         "validationLevel": table.validation_level or _LEVELS[0],
         "validationAction": table.validation_action or _ACTIONS[0],
     }
-    wanted = _validation(session, {**present, **options})
+    wanted = _validation({**present, **options})
 
     def changed(catalog: Catalog) -> Change:
         if "validator" in wanted:

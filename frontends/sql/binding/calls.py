@@ -101,9 +101,9 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
             raise UndefinedFunction(f"function {name} does not exist", position=position)
         require_plain(body)
     if name in _OF_ROWS and len(arguments) == 1:
-        row = RowBinder(binder).as_json(arguments[0], json_calls.meant(binder.builder, name))
+        row = RowBinder(binder).as_json(arguments[0], name)
         if row is not None:
-            return json_calls.labelled(name, [], row)
+            return row
     if name in record_sets.POPULATING and len(arguments) == 2:
         return record_sets.populated_value(binder, name, arguments, position)
     if body.get("agg_within_group"):
@@ -197,9 +197,7 @@ def _domain_oid(binder: BaseExpressionBinder, node: pg.Node, value: plan.Express
 
 def _distinct_as_json(binder: BaseExpressionBinder, name: str, items: plan.Expression) -> plan.Expression:
     """Returns json_agg(DISTINCT x) of array_agg(DISTINCT x), which has sorted the values."""
-    return binder.builder.call(
-        "json_agg of array" if json_calls.meant(binder.builder, name) == "json_agg" else "to_jsonb", [items]
-    )
+    return binder.builder.call("json_agg of array" if name == "json_agg" else "to_jsonb", [items])
 
 
 def _python(binder: BaseExpressionBinder, function: PythonFunction, body: pg.FuncCall) -> plan.Expression:
@@ -292,7 +290,6 @@ def _aggregate(
     """Binds count(*), sum(DISTINCT x), array_agg(x ORDER BY y), percentile_cont(p) WITHIN GROUP (ORDER BY x)."""
     inner = binder.within(clause)
     keys = [inner.sort_key(item) for item in body.get("agg_order", ())]
-    name = json_calls.meant(binder.builder, name)
     if name in _JSON_LISTS and len(arguments) == 1 and isinstance(arguments[0], dict):
         row = RowBinder(inner).as_json(arguments[0], name)
         if row is not None:

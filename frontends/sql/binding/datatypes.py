@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.sql.binding.json.calls import keeps_text
 from phantomdb.frontends.sql.syntax import hints
 from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
 from phantomdb.query import values as v
@@ -74,11 +73,7 @@ def type_named(name: str) -> Type | None:
     if name in _SPELLINGS:
         return None if name in _SERIALS else _SPELLINGS[name]
     definition = data_type_named(name)
-    return _usable(definition.declare()) if definition is not None and definition.is_declarable else None
-
-
-def _usable(type_: Type) -> Type:
-    return v.JSON_AS_JSONB if type_.name == "json" and not keeps_text() else type_
+    return definition.declare() if definition is not None and definition.is_declarable else None
 
 
 def is_built_in(type_name: pg.TypeName) -> bool:
@@ -169,7 +164,7 @@ def _element(type_name: pg.TypeName, names: Names | None) -> Type:
 
 def _declared(definition: type[DataType], modifiers: list[int], position: int | None) -> Type:
     try:
-        return _usable(definition.declare(modifiers))
+        return definition.declare(modifiers)
     except InvalidParameterValue as error:
         error.position = position
         raise

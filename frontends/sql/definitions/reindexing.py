@@ -5,13 +5,11 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.storage.limits import FORMAT_VERSION
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.partitions.statements import find_shown_index
 from phantomdb.frontends.sql.routines.replacing import reindexed
-from phantomdb.query import context
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.dependencies import parts as parts_of
 from phantomdb.query.catalog.objects import Index, Table
@@ -50,12 +48,10 @@ def bind_reindex(ddl: DdlContext, node: pg.ReindexStmt) -> None:
     elif ddl.rights is not None:
         ddl.require_owner(ddl.names.schema(node["name"]) if is_schema else ddl.names.database)
         tables = list(filter(ddl.rights.owns, tables))
-    caller = context.caller()
-    allowed_format = FORMAT_VERSION if caller is None else caller[0].engine.store.allowed_format()
     steps = [
         partial(rebuilt, table_id=table.id, number=key)
         for table in tables
-        for key in outdated(table, allowed_format)
+        for key in outdated(table)
         if number in (None, key)
     ]
     steps += [

@@ -16,7 +16,6 @@ from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 from phantomdb.query.basic_types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
 from phantomdb.query.basic_types.polymorphic import converted_to, deduced, is_polymorphic, variadic_element
 from phantomdb.query.catalog.extensions import ALWAYS_THERE
-from phantomdb.query.catalog.newer import NEWER_FUNCTIONS
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Function
 from phantomdb.query.catalog.signatures import Signature, instance_of, needs_instance, row_type_names, signature_of
 from phantomdb.query.errors import (
@@ -36,6 +35,14 @@ from phantomdb.query.values.coercion import can_cast, category, is_preferred, sa
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+
+# Built-in functions that came after 0.3.0. A program may have had a function of such a name before.
+_NEWER_FUNCTIONS = frozenset(
+    """uuidv4 uuidv7 uuid_extract_timestamp uuid_extract_version pg_export_snapshot pg_ls_tmpdir point
+    pg_current_wal_lsn pg_current_wal_insert_lsn pg_current_wal_flush_lsn pg_wal_lsn_diff pg_last_wal_receive_lsn
+    pg_last_wal_replay_lsn pg_last_xact_replay_timestamp pg_stat_reset pg_stat_clear_snapshot
+    pg_stat_force_next_flush""".split()
+)
 
 
 class Invocation(NamedTuple):
@@ -289,7 +296,7 @@ def _best(candidates: list[Candidate], values: list[plan.Expression]) -> list[Ca
 
 
 def _built_in_wins(name: str, values: list[plan.Expression], candidate: Candidate) -> bool:
-    if name in NEWER_FUNCTIONS:
+    if name in _NEWER_FUNCTIONS:
         return False
     try:
         resolved = resolve(name, [value.type for value in values], untyped=list(map(is_untyped, values)))

@@ -426,7 +426,7 @@ class Member(MemberView):
         is_new, self._resumed = term is not self._resumed, term
         has_lost, self._has_lost_follower = self._has_lost_follower, False
         allowed = self.allowed_format()
-        if (term is not self._rebuilt[0] or allowed > self._rebuilt[1]) and allowed >= FORMAT_OF_TYPES:
+        if (term is not self._rebuilt[0] or allowed > self._rebuilt[1]) and allowed >= FORMAT_OF_DEFINITIONS:
             self._rebuilt = term, allowed
             threading.Thread(target=_rebuild_outdated, args=(database,), name="phantomdb-rebuild", daemon=True).start()
         if needs_upkeep(database.store.engine):

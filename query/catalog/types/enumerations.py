@@ -62,7 +62,7 @@ def add_label(catalog: Catalog, enumeration: Enumeration, label: str, position: 
 
 
 def _has_keys_of_labels(catalog: Catalog) -> bool:
-    """Whether any index holds the positions of labels. If none does, they may change, and older nodes can read that."""
+    """Whether any index holds the positions of labels. If none does, they may change."""
     tables = [item for item in catalog.objects.values() if isinstance(item, Table)]
     formats = [table.key_formats for table in tables] + [
         index.key_formats for table in tables for index in table.indexes

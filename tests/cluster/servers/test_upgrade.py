@@ -128,10 +128,9 @@ def test_an_upgraded_cluster_shards_tables_after_finalize(tmp_path: Path, stack:
     fill(released, url, "db.sql('CREATE TABLE note AS SELECT * FROM generate_series(1, 100) n')")
     upgrade_all(servers)
     eventually(lambda: status(servers[1])["format"] == members.FORMAT_OF_GROUPS)
+    eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
     workload = Workload(url, tmp_path / "history")
     stack.callback(workload.close)
-    workload.goes_on()
-    eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
     workload.goes_on()
     spread(servers[1])
     with phantomdb.connect(url) as db:
@@ -292,7 +291,9 @@ def test_outdated_indexes_are_built_again_after_finalize(tmp_path: Path, stack: 
     eventually(lambda: groups_are_whole(servers[1]))
     for number, server in servers.items():
         with phantomdb.connect(f"phantomdb://{server.address}") as db:
-            db.sql(f"CREATE ROLE role{number}; INSERT INTO host VALUES ('2.2.2.{number}')")  # format 3 stays in use
+            db.sql(f"INSERT INTO host VALUES ('2.2.2.{number}')")  # format 3 stays in use
+            with pytest.raises(phantomdb.errors.FeatureNotSupported, match="finalize"):
+                db.sql(f"CREATE ROLE role{number}")
             assert {query: column(db, query) for query in queries} == queries
             assert not any("Access: index" in plan_of(db, query) for query in queries)
     eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
@@ -323,13 +324,13 @@ db.sql("CREATE INDEX by_time ON event ((o ->> 'at'))")"""
 
 
 def test_large_values_leave_their_rows_only_after_finalize(tmp_path: Path, stack: ExitStack) -> None:
-    """A cluster of 0.3.0 keeps its format until then, with rules and range deletes for the ids of large values."""
+    """A cluster of 0.3.0 keeps its format until then."""
     released = built(WITH_TYPES)
     servers, url = three_nodes(released, tmp_path, stack)
     run_by(released, "-m", "phantomdb.cli", "cluster", "spread", url)
     columns, body = "(id integer PRIMARY KEY, n integer, body bytea)", os.urandom(20_000)
-    tables = ["early", "late", "plain"]
-    fill(released, url, f"db.sql('CREATE TABLE early {columns} PARTITION BY HASH (id)')")
+    tables = ["early", "plain"]
+    fill(released, url, f"db.sql('CREATE TABLE early {columns} PARTITION BY HASH (id); CREATE TABLE plain {columns}')")
 
     def change_through_each() -> None:
         for server, table in itertools.product(servers.values(), tables):
@@ -340,9 +341,6 @@ def test_large_values_leave_their_rows_only_after_finalize(tmp_path: Path, stack
 
     upgrade_all(servers)
     eventually(lambda: groups_are_whole(servers[1]))
-    with phantomdb.connect(url) as db:
-        db.sql(f"CREATE TABLE late {columns} PARTITION BY HASH (id); CREATE TABLE plain {columns}")
-        db.sql("TRUNCATE early, late, plain")
     change_through_each()
     formats = [tmp_path / str(number) / "FORMAT" for number in servers]
     assert not any(path.read_text().startswith(("7", "8")) for path in formats)

@@ -7,7 +7,6 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.errors import CharacterNotInRepertoire, FeatureNotSupported
 from tests.support.tables.notes import state_of
 
@@ -282,10 +281,3 @@ def test_stored_texts_follow_datestyle_or_warn(session):
     assert session.sql("SELECT name FROM t").scalar() == "03.01.2024"
     session.sql("INSERT INTO d DEFAULT VALUES")
     assert has_warned(session, "DateStyle")
-
-
-def test_a_regclass_and_a_cast_to_name_are_accepted_beside_older_nodes():
-    with phantomdb.open(":memory:") as db:
-        db.store.allowed_format = lambda: FORMAT_OF_TYPES
-        db.sql("CREATE TABLE r (rel regclass, x text CHECK (x::name = x)); INSERT INTO r VALUES ('r'::regclass, 'a')")
-        assert db.sql("SELECT rel::regclass::text FROM r").scalar() == "r"

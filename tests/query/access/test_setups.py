@@ -9,9 +9,6 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.storage.limits import FORMAT_OF_TYPES
-from phantomdb.query.catalog import codec
-from phantomdb.query.catalog.newer import newer_part
 from phantomdb.query.enforcement.reach import reach_of
 from phantomdb.query.errors import FeatureNotSupported, InsufficientPrivilege, QueryError
 
@@ -90,8 +87,6 @@ def test_predefined_roles_are_only_granted(db: phantomdb.Database) -> None:
     readers = "SELECT rolname FROM pg_roles WHERE rolname ~ '^pg_' AND has_table_privilege(oid, 'own.t', 'select')"
     assert rows(db, readers) == [("pg_read_all_data",)]
     assert rows(db, "SELECT groname FROM pg_group WHERE 'ro'::regrole::oid = ANY (grolist)") == [("pg_monitor",)]
-    part = newer_part(codec.encode(db.session().catalog.role("ro")))
-    assert part is not None and part[0] == FORMAT_OF_TYPES
 
 
 def test_postgres_is_the_admin_unless_a_role_has_that_name(db: phantomdb.Database) -> None:

@@ -74,6 +74,21 @@ def test_keys_follow_changes_of_the_type(db: phantomdb.Database) -> None:
     db.verify()
 
 
+def test_a_label_that_is_added_between_others_leaves_the_keys_of_an_index_right(db: phantomdb.Database) -> None:
+    db.sql("CREATE TYPE mood AS ENUM ('sad', 'happy')")
+    db.sql(
+        "CREATE TABLE t (m mood PRIMARY KEY, n mood UNIQUE); INSERT INTO t VALUES ('sad', 'sad'), ('happy', 'happy')"
+    )
+    for label, place in (("ok", "BEFORE 'happy'"), ("meh", "AFTER 'sad'"), ("low", "BEFORE 'sad'"), ("top", "")):
+        db.sql(f"ALTER TYPE mood ADD VALUE '{label}' {place}")
+        db.sql("INSERT INTO t VALUES (?, ?)", [label, label])
+    db.sql("ALTER TYPE mood RENAME VALUE 'meh' TO 'so-so'")
+    for name in ("m", "n"):
+        found = column(db, f"SELECT {name} FROM t WHERE {name} > 'low' ORDER BY {name}")
+        assert found == ["sad", "so-so", "ok", "happy", "top"]
+    db.verify()
+
+
 def test_partitions_templates_and_loads_keep_the_keys(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE t (n int, ip inet, PRIMARY KEY (n, ip)) PARTITION BY LIST (n)")
     db.sql("CREATE TABLE one PARTITION OF t FOR VALUES IN (1); CREATE TABLE two (LIKE t INCLUDING ALL)")

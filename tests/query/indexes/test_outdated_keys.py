@@ -14,6 +14,7 @@ from phantomdb.query.library.types import network
 from phantomdb.query.tables import work
 from phantomdb.query.values import collators
 from tests.support.indexes import by_index, column, plan_of
+from tests.support.old_formats import keys_of_format
 from tests.support.paths import TESTS
 from tests.support.waiting import until
 
@@ -43,7 +44,7 @@ def test_opening_builds_the_indexes_again(tmp_path: Path, sample: str) -> None:
         assert column(db, "SELECT mood FROM feeling WHERE note = 'c'") == ["happy"]
         db.sql("INSERT INTO post (id, mood) VALUES (301, 'ok')")
         db.verify()
-    assert (tmp_path / "db" / "FORMAT").read_text().split()[0] == "5"
+    assert (tmp_path / "db" / "FORMAT").read_text().split()[0] == ("5" if sample == "keys-format-5" else "6")
 
 
 @pytest.mark.parametrize("sample", SAMPLES)
@@ -87,14 +88,14 @@ def test_new_duplicates_lose_no_row_and_the_operator_is_told(
         db.verify()
 
 
-def test_older_nodes_get_the_older_keys_until_the_upgrade_is_finalized(tmp_path: Path) -> None:
+def test_outdated_keys_are_kept_up_until_they_are_built_again(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path, durability="none") as db:
-        db.store.allowed_format = lambda: 3
-        db.sql("CREATE TABLE t (ip inet PRIMARY KEY, doc jsonb); CREATE INDEX by_doc ON t USING gin (doc)")
+        with keys_of_format(3):
+            db.sql("CREATE TABLE t (ip inet PRIMARY KEY, doc jsonb); CREATE INDEX by_doc ON t USING gin (doc)")
         db.sql("INSERT INTO t SELECT ('10.0.0.' || n)::inet, jsonb_build_object('k', n) FROM generate_series(1, 200) n")
         between = "SELECT host(ip) FROM t WHERE ip BETWEEN '10.0.0.9' AND '10.0.0.10' ORDER BY ip"
-        assert column(db, between) == ["10.0.0.9", "10.0.0.10"] and db.store.format == 3
-        del db.store.allowed_format
+        assert column(db, between) == ["10.0.0.9", "10.0.0.10"]
+        assert "t_pkey" not in plan_of(db, between)
         db._instance.rebuild_outdated()
         assert by_index(db, "t_pkey", between) == ["10.0.0.9", "10.0.0.10"]
         assert by_index(db, "by_doc", """SELECT host(ip) FROM t WHERE doc @> '{"k": 7}'""") == ["10.0.0.7"]

@@ -11,6 +11,7 @@ from bson import ObjectId
 
 import phantomdb
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
+from tests.support.old_formats import keys_of_format
 
 KEY = UUID(int=7)
 BY_TEXT = "SELECT id FROM t WHERE o ->> 'v' = ? ORDER BY id"
@@ -46,20 +47,19 @@ def test_a_value_has_the_text_of_its_json_string(value: object, text: str) -> No
         assert found.fetchall() == [(text,) * 3]
 
 
-def write_beside_older_nodes(folder: Path, *values: object) -> None:
+def write_as_0_3_0(folder: Path, *values: object) -> None:
     with phantomdb.open(folder) as db:
-        db.store.allowed_format = lambda: FORMAT_OF_TYPES
-        db.sql(DEFINITIONS)
+        with keys_of_format(FORMAT_OF_TYPES):
+            db.sql(DEFINITIONS)
         for number, value in enumerate(values):
             db.sql("INSERT INTO t VALUES (?, ?)", [number, {"v": value}])
-        db.sql("REINDEX TABLE t")
         assert db.sql("SELECT made FROM t WHERE id = 0").scalar() == f'"{KEY}"'
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("read_only", [True, False])
 def test_indexes_with_quotes_answer_rightly_before_and_after_they_are_rebuilt(tmp_path: Path, read_only: bool) -> None:
-    write_beside_older_nodes(tmp_path, KEY, date(2024, 1, 5), '"1x10"')
+    write_as_0_3_0(tmp_path, KEY, date(2024, 1, 5), '"1x10"')
     with phantomdb.open(tmp_path, read_only=read_only) as db:
         assert db.sql(BY_TEXT, [str(KEY)]).fetchall() == [(0,)]
         assert db.sql(BY_TEXT, ["1x10"]).fetchall() == [(10,)]
@@ -74,7 +74,7 @@ def test_indexes_with_quotes_answer_rightly_before_and_after_they_are_rebuilt(tm
 
 
 def test_values_that_only_the_quotes_kept_apart_are_named(tmp_path: Path) -> None:
-    write_beside_older_nodes(tmp_path, KEY, str(KEY))
+    write_as_0_3_0(tmp_path, KEY, str(KEY))
     with phantomdb.open(tmp_path) as db:
         assert db.sql(BY_TEXT, [str(KEY)]).fetchall() == [(0,), (1,)]
         assert str(KEY) in db.stats()["upkeep_error"]

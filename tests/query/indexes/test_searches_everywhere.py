@@ -10,7 +10,6 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.sharding.batches import writes_of
-from phantomdb.errors import FeatureNotSupported
 from phantomdb.query.tables.sharding import shard_tables
 from tests.simulator.local_groups import LocalGroups
 from tests.support.indexes import column
@@ -239,24 +238,3 @@ def test_each_partition_is_scored_by_its_own_index(db: phantomdb.Database, used:
     for table in ("low", "high"):
         assert_searches(db, Random(1), table)
         assert "bm25" in used()
-
-
-@pytest.mark.parametrize("allowed", [2, 3, 4])
-@pytest.mark.parametrize(
-    "definition",
-    [
-        *[f"ALTER TABLE t ADD c {name}" for name in ("tsvector", "tsquery[]", "regconfig")],
-        *[f"CREATE EXTENSION vector; ALTER TABLE t ADD c {name}(3)" for name in ("vector", "halfvec")],
-        "CREATE INDEX ON t USING gin (to_tsvector('simple', body))",
-        "CREATE INDEX ON t USING bm25 (body) WITH (text_config = 'simple')",
-        "CREATE INDEX ON t USING hnsw (bits bit_hamming_ops)",
-        "CREATE VIEW v AS SELECT to_tsvector(body) @@ 'tea' AS found FROM t",
-    ],
-)
-def test_an_upgrade_must_be_finalized_first(db: phantomdb.Database, definition: str, allowed: int) -> None:
-    db.sql("CREATE TABLE t (body text, bits bit(8))")
-    db.store.allowed_format = lambda: allowed
-    with pytest.raises(FeatureNotSupported, match="finalize"):
-        db.sql(definition)
-    del db.store.allowed_format
-    db.sql(definition)

@@ -13,7 +13,7 @@ import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import GroupUnavailable, RetryableConflict
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.core.storage.limits import FORMAT_OF_TYPES
+from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS
 from phantomdb.core.storage.sharding import changes, moves
 from phantomdb.core.storage.sharding.copier import Copier, Outdated
 from phantomdb.core.storage.sharding.router import ROOT, WorkByGroup
@@ -218,7 +218,7 @@ def test_a_rollback_leaves_no_move(db: phantomdb.Database, groups: LocalGroups, 
 def test_beside_older_nodes_a_table_moves_inside_its_transaction(
     db: phantomdb.Database, groups: LocalGroups, whole: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(db.store, "allowed_format", lambda: FORMAT_OF_TYPES)
+    monkeypatch.setattr(db.store, "allowed_format", lambda: FORMAT_OF_DEFINITIONS)
     monkeypatch.setattr(sharding, "Copier", None)
     db.sql(SHARD)
     assert is_sharded(counts(db, groups, "item"), 400)

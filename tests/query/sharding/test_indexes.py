@@ -8,6 +8,7 @@ import phantomdb
 from phantomdb.query.errors import UniqueViolation
 from tests.simulator.local_groups import LocalGroups
 from tests.support.indexes import by_index, column
+from tests.support.old_formats import keys_of_format
 
 pytestmark = pytest.mark.slow
 
@@ -24,14 +25,13 @@ def test_equal_values_meet_in_one_group(db: phantomdb.Database) -> None:
 
 
 def test_outdated_keys_are_built_again_in_the_groups(db: phantomdb.Database, groups: LocalGroups) -> None:
-    db.store.allowed_format = lambda: 3
-    db.sql("CREATE TABLE t (ip inet PRIMARY KEY, other inet UNIQUE, tags int[]) PARTITION BY HASH (ip)")
-    db.sql("CREATE TABLE u (id int PRIMARY KEY, other inet UNIQUE, tags int[]) PARTITION BY HASH (id)")
-    db.sql("CREATE INDEX t_tags ON t USING gin (tags); CREATE INDEX u_tags ON u USING gin (tags)")
-    for table, key in (("t", "('1.1.1.' || n)::inet"), ("u", "n")):
-        db.sql(f"""INSERT INTO {table} SELECT {key}, ('2.2.2.' || n)::inet, ARRAY[n, -n % 5]
-                   FROM generate_series(1, 250) n""")
-    del db.store.allowed_format
+    with keys_of_format(3):
+        db.sql("CREATE TABLE t (ip inet PRIMARY KEY, other inet UNIQUE, tags int[]) PARTITION BY HASH (ip)")
+        db.sql("CREATE TABLE u (id int PRIMARY KEY, other inet UNIQUE, tags int[]) PARTITION BY HASH (id)")
+        db.sql("CREATE INDEX t_tags ON t USING gin (tags); CREATE INDEX u_tags ON u USING gin (tags)")
+        for table, key in (("t", "('1.1.1.' || n)::inet"), ("u", "n")):
+            db.sql(f"""INSERT INTO {table} SELECT {key}, ('2.2.2.' || n)::inet, ARRAY[n, -n % 5]
+                       FROM generate_series(1, 250) n""")
     db._instance.rebuild_outdated()
     for table in "tu":
         db.sql(f"INSERT INTO {table} SELECT {'other' if table == 't' else 0}, NULL, '{{7,-2}}' FROM {table} LIMIT 1")

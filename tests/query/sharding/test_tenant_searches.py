@@ -17,6 +17,7 @@ from phantomdb.query.errors import ExclusionViolation
 from phantomdb.query.tables.agreement import check_tables
 from phantomdb.query.tables.sharding_rules import rules_of
 from tests.simulator.local_groups import LocalGroups
+from tests.support.old_formats import keys_of_format
 from tests.support.searches import INDEXES
 from tests.support.tables.placement import groups_asked, keys_by_place, table_of
 from tests.support.texts import random_text
@@ -88,8 +89,7 @@ def test_tenants_that_an_entry_does_not_tell_are_checked_in_all_groups(
 
 
 def test_an_index_of_an_earlier_format_keeps_its_rule(db: phantomdb.Database, groups: LocalGroups) -> None:
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(db.store, "allowed_format", lambda: FORMAT_OF_TYPES)
+    with keys_of_format(FORMAT_OF_TYPES):
         db.sql(BOOKING.format("int", "tenant WITH ="))
     db.sql(BOOK, [7, 1, 10, 20])
     db.sql("ALTER TABLE booking ADD note text")

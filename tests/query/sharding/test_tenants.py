@@ -17,7 +17,7 @@ import pytest
 from graphql import get_introspection_query
 
 import phantomdb
-from phantomdb.core.errors import GroupUnavailable, PhantomError, RetryableConflict
+from phantomdb.core.errors import GroupUnavailable, RetryableConflict
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES
 from phantomdb.core.storage.sharding.router import ROOT
@@ -31,6 +31,7 @@ from phantomdb.query.tables.agreement import check_tables
 from phantomdb.query.tables.changes import watch_rows
 from phantomdb.query.tables.tenants.shared import SharedTenants
 from tests.simulator.local_groups import LocalGroups
+from tests.support.old_formats import keys_of_format
 from tests.support.paths import TESTS
 from tests.support.tables.placement import counts, groups_asked, is_sharded, keys_by_place, requests_of, table_of
 
@@ -469,11 +470,8 @@ def test_feeds_know_a_row_by_its_primary_key(db: phantomdb.Database, key: str) -
 def test_a_table_that_an_older_release_has_sharded_by_row_number_stays_so_until_it_is_altered(
     db: phantomdb.Database, groups: LocalGroups
 ) -> None:
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(db.store, "allowed_format", lambda: FORMAT_OF_ROLES)
+    with keys_of_format(FORMAT_OF_ROLES):
         db.sql("CREATE TABLE log (tenant int, n int)" + BY_TENANT)
-        with pytest.raises(PhantomError, match="finalize"):
-            db.sql("CREATE TABLE t (id int PRIMARY KEY, tenant int)" + BY_TENANT)
     db.sql("INSERT INTO log SELECT 1, generate_series(1, 99); CREATE INDEX ON log (n); ALTER TABLE log ADD more int")
     for count in (4, 1):
         assert len(counts(db, groups, "log")) == count

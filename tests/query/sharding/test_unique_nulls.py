@@ -11,6 +11,7 @@ from phantomdb.core.storage.limits import FORMAT_OF_ROLES
 from phantomdb.query.errors import UniqueViolation
 from phantomdb.query.tables.agreement import check_tables
 from tests.simulator.local_groups import LocalGroups
+from tests.support.old_formats import keys_of_format
 from tests.support.tables.placement import counts, groups_asked, is_sharded
 
 pytestmark = pytest.mark.slow
@@ -101,8 +102,7 @@ def test_the_entries_follow_their_rows(db: phantomdb.Database, groups: LocalGrou
 
 
 def test_an_index_from_before_the_upgrade_keeps_its_rule(db: phantomdb.Database, groups: LocalGroups) -> None:
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(db.store, "allowed_format", lambda: FORMAT_OF_ROLES)
+    with keys_of_format(FORMAT_OF_ROLES):
         for text in (TABLE, INDEXES[0], FILL):
             db.sql(text)
     db.sql("CREATE UNIQUE INDEX two ON person (email)")

@@ -19,7 +19,7 @@ from phantomdb.core._ext.storage.hashing import hash_of
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, RetryableConflict
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.core.storage.limits import FORMAT_ALONE, FORMAT_OF_DEFINITIONS, FORMAT_OF_LARGE_VALUES
+from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_LARGE_VALUES
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.storage.sharding.router import ROOT
 from phantomdb.query.catalog.keys import LARGE_VALUES, ROWS_PREFIX, id_prefix, id_range
@@ -117,7 +117,7 @@ def test_the_format_rises_with_the_first_large_value(db: phantomdb.Database) -> 
     db.sql("CREATE TABLE t (id int PRIMARY KEY, a text, b text)")
     db.sql("INSERT INTO t VALUES (1, $1, $1)", ["x" * LARGE_BYTES])
     db.collection("documents").insert_one({"body": A})
-    assert db.store.format == FORMAT_ALONE
+    assert db.store.format == FORMAT_OF_DEFINITIONS
     db.sql("UPDATE t SET a = a || 'x'")
     assert db.store.format == FORMAT_OF_LARGE_VALUES
     verify(db, 1)
@@ -128,7 +128,7 @@ def test_values_stay_in_their_rows_until_all_nodes_can_read_them(db: phantomdb.D
     create(db)
     db.sql("UPDATE t SET n = 1; CREATE TABLE loaded (body text)")
     db.load("loaded", pa.table({"body": [A]}))
-    assert db.store.format == FORMAT_ALONE
+    assert db.store.format == FORMAT_OF_DEFINITIONS
     verify(db, 0)
     del db.store.allowed_format
     db.sql("UPDATE t SET n = 2 WHERE id = 1")

@@ -20,6 +20,7 @@ from phantomdb.query import errors as e
 from phantomdb.query.catalog import codec
 from phantomdb.query.plans import plan
 from phantomdb.query.values import BOOL, INT, JSON, JSON_AS_JSONB, JSON_NULL, JSON_TEXT, TEXT, array
+from tests.support.old_formats import json_as_jsonb
 
 WRITTEN = ' {"type":"paid", "id":1e2,\n "a":[1, {"b" : null}], "\\u0069d":2.50} '
 READ = {"type": "paid", "id": Decimal("2.50"), "a": [1, {"b": None}]}
@@ -269,17 +270,19 @@ def test_a_routine_keeps_the_text_and_converts_jsonb_as_jsonb(db: phantomdb.Data
     assert db.sql("SELECT both_texts(?)", [{"bb": 1, "a": 2}]).scalar() == ['{"bb": 1, "a": 2}', '{"a": 2, "bb": 1}']
 
 
-def test_definitions_with_older_nodes_take_json_for_jsonb_and_stay_usable(tmp_path: Path) -> None:
+def test_definitions_of_0_2_0_take_json_for_jsonb_and_stay_usable(tmp_path: Path) -> None:
     function = (
         "FUNCTION wrapped(x json DEFAULT '1') RETURNS json LANGUAGE plpgsql AS 'BEGIN RETURN json_build_array(x); END'"
     )
     view = "VIEW v AS SELECT json_agg(r) AS a, wrapped(min(body)) AS w FROM (SELECT body, json_typeof(body) FROM t) r"
     with phantomdb.open(tmp_path, durability="none") as db:
-        db.store.allowed_format = lambda: 3
-        db.sql("CREATE TABLE t (body json DEFAULT json_build_object('bb', 1, 'a', 2)); INSERT INTO t DEFAULT VALUES")
-        db.sql(f"CREATE {function}; CREATE {view}")
-        assert db.store.format <= 3
-        del db.store.allowed_format
+        with json_as_jsonb(db):
+            db.sql("CREATE TABLE t (body jsonb DEFAULT jsonb_build_object('bb', 1, 'a', 2))")
+            db.sql(
+                f"CREATE {function}; CREATE {view}".replace("json", "jsonb").replace("body) F", "body) json_typeof F")
+            )
+    with phantomdb.open(tmp_path, durability="none") as db:
+        db.sql("INSERT INTO t DEFAULT VALUES")
         document = {"bb": 1, "a": 2}
         expected = [([{"body": document, "json_typeof": "object"}], [document])]
         assert db.sql("SELECT body::text, pg_typeof(body) FROM t").fetchall() == [('{"a": 2, "bb": 1}', "json")]
@@ -293,9 +296,8 @@ def test_definitions_with_older_nodes_take_json_for_jsonb_and_stay_usable(tmp_pa
 
 
 def test_a_new_table_can_be_attached_to_one_of_an_earlier_release(db: phantomdb.Database) -> None:
-    db.store.allowed_format = lambda: 3
-    db.sql("CREATE TABLE hooks (id integer NOT NULL, body json) PARTITION BY RANGE (id)")
-    del db.store.allowed_format
+    with json_as_jsonb(db):
+        db.sql("CREATE TABLE hooks (id integer NOT NULL, body jsonb) PARTITION BY RANGE (id)")
     db.sql("ALTER TABLE hooks ATTACH PARTITION hook FOR VALUES FROM (1) TO (9)")
     assert db.sql("SELECT body FROM hooks WHERE id < 3 ORDER BY id").fetchall() == [(READ,), (PASSED,)]
 

@@ -1,7 +1,7 @@
 """Where a statement means json, and where jsonb.
 
-json keeps its text. Columns of earlier releases hold documents under that name (JSON_AS_JSONB), and so does whatever a
-cluster defines while it has nodes of such a release. For both, the functions of jsonb stand in.
+json keeps its text. Columns of earlier releases hold documents under that name (JSON_AS_JSONB). For those, the
+functions of jsonb stand in.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from phantomdb.query import context, values
+from phantomdb.query import values
 from phantomdb.query.errors import ArraySubscriptError, QueryError
 from phantomdb.query.functions.json.twins import READERS as JSON_READERS
 from phantomdb.query.functions.json.twins import WRITERS as JSON_WRITERS
@@ -21,22 +21,14 @@ from phantomdb.query.values import JSON, JSON_AS_JSONB, JSON_TEXT, TEXT, Kind
 _PARTS = ("->", "#>")
 
 
-def keeps_text() -> bool:
-    """Returns whether the statement that is being bound may use the type json that keeps its text."""
-    return not context.current().has_older_nodes
-
-
 def reads_text(builder: Builder, argument: plan.Expression) -> bool:
     """Returns whether a function of json reads this argument as a text. A program's document has an order of keys to
     keep."""
-    is_stored_document = argument.type.kind in (Kind.JSON, Kind.ANY) and not builder.is_programs_document(argument)
-    return keeps_text() and not is_stored_document
+    return argument.type.kind not in (Kind.JSON, Kind.ANY) or builder.is_programs_document(argument)
 
 
-def meant(builder: Builder, name: str, arguments: Sequence[plan.Expression] = ()) -> str:
+def meant(builder: Builder, name: str, arguments: Sequence[plan.Expression]) -> str:
     """Returns the built-in function that a call means: the named one, or its twin of jsonb."""
-    if name in JSON_WRITERS:
-        return name if keeps_text() else JSON_WRITERS[name]
     if name not in JSON_READERS or not arguments:
         return name
     return name if reads_text(builder, arguments[0]) else JSON_READERS[name]
@@ -67,8 +59,6 @@ def of_fields(
 def call(builder: Builder, name: str, arguments: Sequence[plan.Expression], position: int | None) -> plan.Expression:
     """Returns a call of a built-in scalar function, or of its twin."""
     function = meant(builder, name, arguments)
-    if function != name and function == "to_jsonb":
-        arguments = arguments[:1]  # jsonb has no line feeds
     if function in ("json_object", "jsonb_object"):
         arguments = _as_written(builder, arguments, position)
     return builder.call(function, arguments, position)

@@ -102,12 +102,11 @@ def test_indexes_serve_the_order_and_patterns(shop: ProgramSession) -> None:
         ("LOCALE 'de_DE.utf8' LC_COLLATE 'C.UTF-8'", "ä"),
     ],
 )
-@pytest.mark.own_store("it reads its format")
 def test_a_locale_is_obeyed(options: str, last: str) -> None:
     with phantomdb.open(":memory:") as db:
         session = db.session()
         session.sql(f"CREATE DATABASE one {options}")
-        assert not session.notices and (db.store.format == 6) is (last == "Z")
+        assert not session.notices
         session.sql("CREATE DATABASE two TEMPLATE one")
         assert db.session("two").sql("SELECT greatest('ä', 'Z')").scalar() == last
 

@@ -100,6 +100,6 @@ def test_each_field_of_a_statements_context_is_in_its_place() -> None:
             (session, rows),
             session.engine.functions,
         )
-        assert (found.has_older_nodes, found.thread) == (False, threading.get_ident())
+        assert found.thread == threading.get_ident()
         services = found.sequences, found.locks, found.routines, found.cancellation, found.configuration
         assert all(map(hasattr, services, ("next_value", "take", "call", "cancel", "show"))) and callable(found.measure)

@@ -51,14 +51,6 @@ def test_aggregates_outlast_a_restart_and_are_copied_with_a_template(tmp_path: P
         assert db.session("copy").frontend("sql").execute("TABLE v").scalar() == 9
 
 
-@pytest.mark.parametrize("definition", [SAME, PRODUCT, PAIR, OPENED])
-def test_they_wait_until_an_upgrade_is_finalized(tmp_path: Path, definition: str) -> None:
-    with phantomdb.open(tmp_path, durability="none") as db:
-        db.store.allowed_format = lambda: 3
-        with pytest.raises(FeatureNotSupported, match="finalize"):
-            db.sql(definition)
-
-
 def test_an_aggregate_sees_the_rows_that_policies_show(db: phantomdb.Database) -> None:
     db.sql("""CREATE ROLE clerk; GRANT SELECT ON t TO clerk; ALTER TABLE t ENABLE ROW LEVEL SECURITY;
         CREATE POLICY some_rows ON t USING (id > 1); REVOKE EXECUTE ON FUNCTION product FROM PUBLIC; SET ROLE clerk""")

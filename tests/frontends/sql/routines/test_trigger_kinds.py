@@ -6,7 +6,6 @@ from __future__ import annotations
 import io
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from pathlib import Path
 
 import pytest
 from pymongo.errors import BulkWriteError
@@ -171,15 +170,6 @@ def test_a_change_does_not_go_past_the_trigger_of_a_view_below(db: phantomdb.Dat
     db.sql(f"{INSTEAD}; CREATE VIEW above AS SELECT id FROM shown")
     with pytest.raises(FeatureNotSupported, match='trigger of view "shown"'):
         db.sql("INSERT INTO above VALUES (1)")
-
-
-@pytest.mark.parametrize("definition", [BEFORE, LISTING, DEFERRED, INSTEAD, "ALTER TABLE item DISABLE TRIGGER ALL"])
-def test_they_wait_until_an_upgrade_is_finalized(tmp_path: Path, definition: str) -> None:
-    with phantomdb.open(tmp_path, durability="none") as db:
-        db.store.allowed_format = lambda: 3
-        db.sql(f"{SCHEMA}; CREATE TRIGGER t BEFORE TRUNCATE ON item EXECUTE FUNCTION note()")
-        with pytest.raises(FeatureNotSupported, match="finalize"):
-            db.sql(definition)
 
 
 @pytest.mark.parametrize("level", ["READ COMMITTED", "SERIALIZABLE"])
