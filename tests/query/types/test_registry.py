@@ -30,7 +30,7 @@ def test_a_statement_loads_only_the_types_that_it_names() -> None:
     loaded = run(program).split()
     assert "phantomdb.query.library.types.money" in loaded
     assert not {
-        "phantomdb.query.types.ranges",
+        "phantomdb.query.library.types.ranges",
         "phantomdb.query.library.types.hstore",
         "phantomdb.query.library.types.bits",
     } & set(loaded)
