@@ -36,10 +36,14 @@ def declared(table: str) -> Mapping[str, Any]:
     return {} if (contents := _contents()) is None else getattr(contents, table)
 
 
-@cache
 def service(name: str) -> Callable[..., Any]:
     """The function that the library declares under this name. Raises FeatureNotSupported if there is no library."""
+    function: Callable[..., Any] = getattr(*_place_of(name))
+    return function
+
+
+@cache
+def _place_of(name: str) -> tuple[ModuleType, str]:
     require_library(name)
     module, attribute = declared("SERVICES")[name]
-    function: Callable[..., Any] = getattr(import_module(f"phantomdb.query.{module}"), attribute)
-    return function
+    return import_module(f"phantomdb.query.{module}"), attribute
