@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.cluster.fragments import asking, changes, parts, samples
 from phantomdb.cluster.fragments.definitions import FragmentWork
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from phantomdb.query.plans import plan
     from phantomdb.query.result import Result
     from phantomdb.query.tables.layout import TableLayout
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.query.tables.rows import CountedSample, RowTransaction
 
 P = TypeVar("P")
 
@@ -40,9 +40,7 @@ class ShardedPlacement(Placement):
     def trips(self, layout: TableLayout) -> Trips | None:
         return trips_of(self._engine.store.engine.routing, layout)
 
-    def sample(
-        self, table: Table, numbers: Sequence[int], core: TransactionCore | None
-    ) -> tuple[float, list[tuple[Any, ...]]] | None:
+    def sample(self, table: Table, numbers: Sequence[int], core: TransactionCore | None) -> CountedSample | None:
         return samples.sample_in_groups(self._engine.store.engine, table, numbers, core)
 
     def narrowed(self, query: plan.Query, catalog: Catalog) -> plan.Query:

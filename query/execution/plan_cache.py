@@ -12,7 +12,7 @@ Where the best plan depends on the values of parameters, each run takes the vari
 (planning/variants.py), which is a prepared query of its own.
 
 A query of sharded tables has no plan for the row executor if its fragments are better (cluster/fragments/). It may
-have a twin that is confined to one tenant (planning/confinement.py), which the runs take that may.
+have a twin that is confined to one tenant (cluster/planning/confinement.py), which the runs take that may.
 """
 
 from __future__ import annotations

@@ -282,7 +282,7 @@ class SessionState(SessionFields):
         )
 
     def direct_context(self, catalog: Catalog, sequences: Sequences = WITHOUT_TRANSACTION) -> StatementContext:
-        """Returns the context of a direct run (fast/statements.py), which has no Transaction."""
+        """Returns the context of a direct run (prepared/statements.py), which has no Transaction."""
         identity, scope, rows, engine = self.identity, self.scope, self.transaction_state.rows, self.engine
         return StatementContext(  # by position: twenty names would take three times as long
             self._tables.clock() if rows is None else rows.now, None, scope.timezone, identity.user,

@@ -1,6 +1,6 @@
 """Runs a bound statement of any kind.
 
-SELECT                            query_executor.py
+SELECT                            queries.py
 INSERT, UPDATE, DELETE, MERGE     changes/programs.py, or as a node of a query: changes/as_query.py
 ... that lock rows                changes/locking.py repeats them
 """

@@ -8,7 +8,7 @@ reads and writes the rows itself, through the store, with the same result.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core.errors import GroupUnavailable
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.query.plans import plan
     from phantomdb.query.result import Result
     from phantomdb.query.tables.layout import TableLayout
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.query.tables.rows import CountedSample, RowTransaction
     from phantomdb.query.tables.work.in_groups import GroupWork
 
 P = TypeVar("P")
@@ -48,9 +48,7 @@ class Placement:
         """The round trips that reading a table takes. None: it is not sharded."""
         return None
 
-    def sample(
-        self, table: Table, numbers: Sequence[int], core: TransactionCore | None
-    ) -> tuple[float, list[tuple[Any, ...]]] | None:
+    def sample(self, table: Table, numbers: Sequence[int], core: TransactionCore | None) -> CountedSample | None:
         """What planning.statistics.sample_of() returns, taken where the rows are."""
         return None
 

@@ -274,7 +274,7 @@ class Tree:
             shown.details["Filter"] = " AND ".join(map(printed, conditions))
             statistics = self.statistics.of(table)
             access = choose(table, node, conditions, statistics)
-            # A run fetches few rows by the row executor: vector/sources.py.
+            # A run fetches few rows by the row executor: execution/sources.py.
             if not access.is_everything and (node.as_of is not None or access.cost <= most_cost([statistics])):
                 way = "the primary key" if access.index is None else f"index {access.index.name}"
                 shown.details["Access"] = f"rows by {way}"

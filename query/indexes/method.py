@@ -85,7 +85,7 @@ class IndexMethod:
     is_approximate = False  # a bound may be above the value now and then, so that a row among the best is missed
     extra_rows = 0.0  # that meet the conditions and are read, beyond the wanted ones, until the bounds rule out others
     value_cost = 1.0  # of computing an ordering operator for one row, in rows read in key order
-    # For a method whose scan() and ranked() can run in each group of a sharded table (sharding/). There they read only
+    # For a method whose scan() and ranked() can run in each group of a sharded table (groups.py). There they read only
     # ranges of the group's entries, and know only the types of a condition's arguments.
     searches_in_groups = False
     has_counts = False  # ranked() needs sums over all groups: see count()

@@ -3,7 +3,7 @@
     first take()     the whole result                          rows  [ a  b  c  d ]
     later ones       what to do to it, one after the other     removed 1, added 0, moved 3 -> 1, changed 2
 
-The hub (live/hub.py) reports when a commit has touched a row that the query depends on. As soon as a subscriber
+The hub (feeds/hub.py) reports when a commit has touched a row that the query depends on. As soon as a subscriber
 is ready, the query runs again and the two results are compared. So any plan can be live, every pushed result is a true
 result of the query, and many commits cost a slow subscriber only one run. An unchanged result is not pushed. The query
 also runs again after each change of the catalog, such as a REVOKE, and every second if the clock alone can change its

@@ -7,7 +7,7 @@
              and price > 5                   tested on each changed row
 
 A dependency may include rows that do not matter, but never misses one that does. A condition that needs more than one
-row to be judged is dropped, so that more rows count, unless links.py can follow it. live/hub.py uses this.
+row to be judged is dropped, so that more rows count, unless links.py can follow it. feeds/hub.py uses this.
 """
 
 from __future__ import annotations

@@ -38,7 +38,7 @@ from phantomdb.query.planning.sampling import (
     some_of,
 )
 from phantomdb.query.plans.plan import ROW_KEY, ROW_RECORD
-from phantomdb.query.tables.rows import TableStore
+from phantomdb.query.tables.rows import CountedSample, TableStore
 from phantomdb.query.values import ANY, Kind, is_uuid
 from phantomdb.query.values.field_values import field_reader
 
@@ -422,7 +422,7 @@ def sample_of(
     numbers: Sequence[int],
     core: TransactionCore | None = None,
     most_bytes: int = SAMPLED_BYTES,
-) -> tuple[float, list[tuple[Any, ...]]]:
+) -> CountedSample:
     """(approximate number of rows, a sample of them with the stored columns `numbers`), as of now or as `core` sees
     them, in some milliseconds. The same rows give the same sample. A table of up to SAMPLED_ROWS rows and
     `most_bytes` is returned whole, in the order of its keys."""

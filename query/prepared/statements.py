@@ -6,7 +6,7 @@
     ... or has changes in WITH                  the same, within the limits of an inline run
     locks rows, calls routines, has effects     in the session, as a statement that others can see
 
-A direct run (_ext/rows/runs/statements.pyx) neither waits nor fails. After a conflict, a broken constraint or too many
+A direct run (_ext/prepared/statements.pyx) neither waits nor fails. After a conflict, a broken constraint or too many
 rows it gives up without an effect, and the session runs the plan.
 
 A server's loop runs a statement *inline*. Whatever would block it raises WouldBlock; the run is then undone, and

@@ -137,10 +137,13 @@ def _use_large_values(store: Store) -> bool:
     return store.format >= FORMAT_OF_LARGE_VALUES  # the owner of an attached store may refuse
 
 
+CountedSample = tuple[float, list[tuple[Any, ...]]]  # about how many rows a table has, and some of them
+
+
 class Sampler(Protocol):
     def __call__(
         self, table: Table, numbers: Sequence[int], core: TransactionCore | None, /
-    ) -> tuple[float, list[tuple[Any, ...]]] | None: ...
+    ) -> CountedSample | None: ...
 
 
 class TableStore:

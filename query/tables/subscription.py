@@ -1,4 +1,4 @@
-"""The subscriber's side of all kinds of subscriptions; the hub behind them is live/hub.py."""
+"""The subscriber's side of all kinds of subscriptions; the hub behind them is feeds/hub.py."""
 
 from __future__ import annotations
 

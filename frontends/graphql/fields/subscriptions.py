@@ -8,7 +8,7 @@
     }
 
 The first two kinds are live queries (query/live) with the same plans as queries; _changes is the stream of
-live/hub.py. One that calls an App's code with a context is compiled as a query, and is a LiveCall.
+feeds/hub.py. One that calls an App's code with a context is compiled as a query, and is a LiveCall.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, cast
 
 from phantomdb.query import context
 from phantomdb.query.errors import FeatureNotSupported
-from phantomdb.query.execution import notifications as sessions
+from phantomdb.query.execution import notifications
 from phantomdb.query.functions.registry import FunctionKind, Overload, Volatility, register, scalar
 from phantomdb.query.roles import Role
 from phantomdb.query.values import BIGINT, BOOL, INT, OID, TEXT, TIMESTAMPTZ, VOID, array
@@ -25,7 +25,7 @@ def _caller() -> tuple[SessionState, RowTransaction]:
 
 
 def _notify(channel: str | None, payload: str | None) -> str:
-    sessions.notify(*_caller(), channel or "", payload or "")
+    notifications.notify(*_caller(), channel or "", payload or "")
     return ""
 
 

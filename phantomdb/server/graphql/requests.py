@@ -5,7 +5,7 @@
     subscription        a session that stays; reruns.py runs it again            -> results, as long as it lasts
 
 A subscriber that does not read costs nothing meanwhile: its next result is computed once it has taken the last one, and
-covers all that happened in between (live/hub.py).
+covers all that happened in between (feeds/hub.py).
 """
 
 from __future__ import annotations

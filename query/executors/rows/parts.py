@@ -222,7 +222,7 @@ class Preparer(Protocol):
     """Finds physical nodes. `is_repeated`: the node being prepared runs for each outer row; `may_give_up`: the vector
     executor may take over during a run; `has_changes`: it scans between writes.
     `has_guessed`: only a run knows the size of a range, or if a part is reached; `is_optimistic`: both count as small.
-    `counts_trips`: the rows of a sharded table have to be fetched from its groups (planning/trips.py).
+    `counts_trips`: the rows of a sharded table have to be fetched from its groups (cluster/planning/trips.py).
     `may_look_up`: a scan may keep its column (lookups.py); `cost_without_lookup`: the least that a scan which has
     offered to could cost otherwise, in another order of joins.
     `deciding`: the parameters for whose values there may be better plans (planning/variants.py).

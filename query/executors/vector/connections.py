@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec import Struct
 
-from phantomdb.query.arrow import columns as vector_values
+from phantomdb.query.arrow.columns import has_any_length, to_arrow
 from phantomdb.query.executors.vector.functions import VectorFunctions
 from phantomdb.query.executors.vector.lowering.plans import InputTable, Lowered
 from phantomdb.query.plans.plan import Expression, Scan, VirtualTable
@@ -169,10 +169,7 @@ def _computed_rows(table: InputTable) -> pa.Table:
 
     values: Iterable[Sequence[object]] = zip(*table.rows, strict=True) if table.rows else [()] * len(table.columns)
     return pa.Table.from_arrays(
-        [
-            vector_values.to_arrow(column_values, column.type)
-            for column_values, column in zip(values, table.columns, strict=True)
-        ],
+        [to_arrow(column_values, column.type) for column_values, column in zip(values, table.columns, strict=True)],
         [f"c{column.id}" for column in table.columns] or ["x"],
     )
 
@@ -278,7 +275,7 @@ class DuckConnection:
         documents are taken to be as long as the rows that they come from."""
         sql = self.whole_text(sql)
         relation = self.cursor.sql(sql, params=list(parameters)) if parameters else self._relation(sql)
-        row_bytes = VALUE_BYTES * (len(types) + 1) + self.row_bytes * any(map(vector_values.has_any_length, types))
+        row_bytes = VALUE_BYTES * (len(types) + 1) + self.row_bytes * any(map(has_any_length, types))
         return relation.to_arrow_reader(min(int(BATCH_BYTES / row_bytes) + 1, BATCH_ROWS))
 
     def _relation(self, sql: str) -> duckdb.DuckDBPyRelation:
