@@ -126,20 +126,18 @@ nav:
       - Internals: [internals/README.md, contributing.md, internals/testing.md]
       - Design:
           - internals/architecture.md
+          - internals/store.md
           - internals/queries.md
-          - internals/requests.md
           - internals/executors.md
           - internals/changes.md
           - internals/tables.md
-          - internals/routines.md
-          - internals/document-frontend.md
-          - internals/graphql-frontend.md
-          - internals/kernels.md
+          - internals/frontends.md
+          - internals/requests.md
           - internals/workers.md
           - internals/consensus.md
           - internals/distributed-transactions.md
           - internals/sharded-reads.md
           - internals/console-code.md
       - Formats: [formats.md, internals/formats-*.md]
-      - Decisions: [decisions/README.md, decisions/0*.md]
+      - Decisions: [decisions/store.md, decisions/queries.md, decisions/cluster.md]
       - Extending: [reference/plugin.md, internals/plans-and-indexes.md, internals/adding-*.md]

@@ -29,7 +29,7 @@ LOADED_FROM_A_HOST = re.compile(r'<(?:link|script|img|iframe)\b[^>]*\b(?:href|sr
 
 
 def expanded(entries: list) -> list:
-    """A part of the navigation, with the pages in place of patterns such as decisions/0*.md."""
+    """A part of the navigation, with the pages in place of patterns such as internals/adding-*.md."""
     docs, result = ROOT / "docs", []
     for entry in entries:
         if isinstance(entry, dict):

@@ -1,5 +1,5 @@
 """Which database a store is, and which history of that database
-(docs/internals/formats-backups.md#databases-and-histories).
+(docs/internals/formats-backups.md#databases-and-timelines).
 
 A history is one line of commits. A copy has the commits of its original and then others, so a copy keeps the id of the
 database and begins a history. Backups use the two ids to keep the lines apart.

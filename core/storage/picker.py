@@ -100,7 +100,7 @@ def base_bytes(options: Options) -> int:
     A full memtable becomes a table of a quarter to four fifths of its size, because nodes in memory are larger than
     entries on disk, and LZ4 compresses them. A base level that is too large costs more than one that is too small:
     level 0 then merges with more and more data, and meanwhile readers search every fresh table
-    (docs/decisions/0010-compaction-in-small-steps.md has the figures).
+    (docs/decisions/store.md has the figures).
     """
     return options.level0_compaction_count * options.memtable_capacity_bytes // 4
 

@@ -1,7 +1,7 @@
 """A worker's term. It has the role of its owner's, and ends a moment after that one.
 
 Nothing relies on that moment. The owner refuses locks and routed commits of a term that is over, its engine the other
-commits, and a lease counts only in the term to which it was given (docs/internals/workers.md#in-a-cluster).
+commits, and a lease counts only in the term to which it was given (docs/internals/workers.md).
 """
 
 from __future__ import annotations

@@ -8,6 +8,7 @@ from tests.support.paths import ROOT
 
 DOCS = ROOT / "docs"
 PAGE_WORDS_MAX, BENCHMARKS_WORDS_MAX, HEADLINE_WORDS_MAX = 2500, 3000, 1000
+INTERNALS_WORDS_MAX, ARCHITECTURE_WORDS_MAX = 25_000, 1500
 INTERNALS = "internals/*", "decisions/*", "formats.md"
 GENERATED = [f"reference/{name}.md" for name in ("api", "plugin", "errors", "functions", "options", "protocol")]
 
@@ -19,6 +20,12 @@ def test_pages_for_users_are_short() -> None:
     words = {page: len(page.read_text("utf-8").split()) for page in limits}
     assert len(words) > 50
     assert {str(page.relative_to(ROOT)): count for page, count in words.items() if count > limits[page]} == {}
+
+
+def test_pages_for_contributors_are_short() -> None:
+    words = {page: len(page.read_text("utf-8").split()) for pattern in INTERNALS for page in DOCS.glob(pattern)}
+    assert words[DOCS / "internals/architecture.md"] <= ARCHITECTURE_WORDS_MAX
+    assert sum(words.values()) <= INTERNALS_WORDS_MAX
 
 
 def test_the_changelog_of_each_release_is_short() -> None:

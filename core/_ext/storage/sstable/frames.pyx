@@ -2,7 +2,7 @@
 
 With malloc alone, a cache of half a gigabyte spreads over 131,072 pages of 4 KiB, and a random read touches three or
 four of them, each with a walk through the page tables. Huge pages avoid these walks: random reads of 5 M keys gain a
-fifth (docs/decisions/0009-frames-in-huge-pages.md). Blocks have one target size, so slots of one size waste little and
+fifth (docs/decisions/store.md). Blocks have one target size, so slots of one size waste little and
 allocation needs no search.
 
 A slot is an odd multiple of 64 bytes, so that frame headers spread over all sets of the processor's caches. Chunks
