@@ -21,7 +21,7 @@ QUERY = Path(__file__).resolve().parent.parent / "query"
 INDEX, LIBRARY_INDEX = QUERY / "functions" / "index.py", QUERY / "library" / "function_index.py"
 SQL, SQL_PACKAGE = QUERY.parent / "frontends" / "sql" / "functions", "phantomdb.frontends.sql.functions."
 FOLDERS = ("functions", "basic_types", "indexes", "library")
-MODULES = ("access.domain_checks", "sessions.functions")  # of rooms that have other work, too
+MODULES = ("access.domain_checks", "sessions.functions", "upgrade.ranks")  # of rooms that have other work, too
 HEAD = '''"""Which module defines which functions, so that a statement loads only the modules that it needs.
 
 Made by `python docs/make_function_index.py`. Modules are named from phantomdb.query. FOR_OWN_TYPES has the overloads

@@ -78,20 +78,23 @@ class Instance:
             if self._queries is None:
                 self.store.check_usable()
                 from phantomdb.query.engine import QueryEngine
+                from phantomdb.query.upgrade import may_have_outdated_keys
 
                 self._queries = QueryEngine(self.store, self.shortcuts, self.session, _sharded_placement)
                 if self.store.replica is None and not (self.store.options.read_only or self.store.is_attached):
                     self.rebuild_outdated()
-                elif self.store.options.read_only and self._queries.may_have_outdated_keys():
-                    from phantomdb.query.maintenance.outdated_keys import warn_of_stems
+                elif self.store.options.read_only and may_have_outdated_keys(self._queries.tables.catalogs):
+                    from phantomdb.query.upgrade.outdated_keys import warn_of_stems
 
                     warn_of_stems(self._queries)
             return self._queries
 
     def rebuild_outdated(self) -> None:
         """Builds the indexes again whose keys have an outdated format. In a cluster its leader calls this."""
-        if self.queries.may_have_outdated_keys():
-            from phantomdb.query.maintenance.outdated_keys import rebuild_outdated
+        from phantomdb.query.upgrade import may_have_outdated_keys
+
+        if may_have_outdated_keys(self.queries.tables.catalogs):
+            from phantomdb.query.upgrade.outdated_keys import rebuild_outdated
 
             rebuild_outdated(self.queries, self.session)
 

@@ -25,14 +25,13 @@ from itertools import repeat
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from msgspec import NODEFAULT, Raw, Struct, msgpack
-from msgspec.structs import FieldInfo, fields, replace
+from msgspec.structs import FieldInfo, fields
 
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.query import types as data_types
 from phantomdb.query import values
 from phantomdb.query.catalog import objects, resolved
 from phantomdb.query.errors import StatementTooComplex
-from phantomdb.query.functions.json.twins import twin_of
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.set_calls import as_stored, from_stored
 from phantomdb.query.support.bounded import Bounded
@@ -299,16 +298,7 @@ def _unpack_fields(shape: _Shape, packed: list[Any], depth: int) -> object:
     if not shape.required <= fields.keys():
         raise ValueError(f"{shape.tag} has no {min(shape.required - fields.keys())}")
     made = shape.make(**fields)
-    if isinstance(made, plan.Call | plan.AggregateCall | plan.TableFunction):
-        return _with_twin(made)
     return from_stored(made) if type(made) is plan.Join else made
-
-
-def _with_twin(call: plan.Call | plan.AggregateCall | plan.TableFunction) -> object:
-    """The call as it is meant, if an earlier release has stored it for json."""
-    result = None if isinstance(call, plan.TableFunction) else call.type
-    twin = twin_of(call.name, [argument.type for argument in call.arguments], result)
-    return call if twin is None else replace(call, name=twin[0], arguments=call.arguments[: twin[1]])
 
 
 # -------------------------------------------------------------------- the classes

@@ -84,6 +84,8 @@ if TYPE_CHECKING:
 VERSION_BYTES = 16
 RECENT_COUNT = 16  # catalogs kept by version: those not yet committed, and those of older snapshots
 
+Upgrade = Callable[[object, bytes], object]  # gives a decoded object today's form, by its row: query/upgrade/
+
 fence_key: Callable[[int], bytes] = lru_cache(maxsize=4096)(object_key)
 
 
@@ -102,7 +104,9 @@ def load_version(reader: Reader) -> int:
     return _version_of(reader.get(VERSION_KEY))
 
 
-def load(reader: Reader, new_id: Callable[[], int], decoded: dict[bytes, object] | None = None) -> Catalog:
+def load(
+    reader: Reader, new_id: Callable[[], int], upgrade: Upgrade, decoded: dict[bytes, object] | None = None
+) -> Catalog:
     """The catalog as the reader sees it. May raise CorruptionError. `decoded` keeps the objects of one load for the
     next, by their rows: a definition changes few of them, and decoding is most of the work."""
     objects = dict(IMPLIED)
@@ -116,7 +120,7 @@ def load(reader: Reader, new_id: Callable[[], int], decoded: dict[bytes, object]
             continue
         both = data + (meant := meanings.get(meanings_key(number), b""))
         if (item := unused.pop(both, None)) is None:
-            item = decoded[both] = _with_meanings(data, meant) if meant else decode(data, object)
+            item = decoded[both] = upgrade(_with_meanings(data, meant) if meant else decode(data, object), data)
         if not isinstance(item, CatalogObject) or item.id != number:
             raise CorruptionError(f"the row of object {number} of the catalog holds something else")
         objects[number] = item
@@ -314,9 +318,9 @@ class _Newest(Struct, frozen=True):
 class CatalogCache:
     """The catalogs that transactions use. All threads may share the cache."""
 
-    def __init__(self, store: Store, new_id: Callable[[], int]) -> None:
+    def __init__(self, store: Store, new_id: Callable[[], int], upgrade: Upgrade) -> None:
         self._keys = KeySpace(store.engine, CATALOG_PREFIX)
-        self._store, self._new_id = store, new_id
+        self._store, self._new_id, self._upgrade = store, new_id, upgrade
         self._decoded: dict[bytes, object] = {}
         self._mutex = threading.Lock()  # guards the fields below
         self._recent: Bounded[int, Catalog] = Bounded(RECENT_COUNT)  # by version
@@ -355,7 +359,7 @@ class CatalogCache:
         version = own if stored == start else joined_version(stored, own)
         catalog = self._recent.get(version)
         if catalog is None:
-            catalog = load(keys, self._new_id, self._decoded)
+            catalog = load(keys, self._new_id, self._upgrade, self._decoded)
             catalog.version = catalog.stored_version = version
             self._recent.put(version, catalog)
         return catalog
@@ -460,7 +464,11 @@ class CatalogCache:
         version = load_version(reader)
         newest = self._newest.catalog
         catalog = newest if newest.version == version else self._recent.get(version)
-        return self._recent.put(version, load(reader, self._new_id, self._decoded)) if catalog is None else catalog
+        return (
+            self._recent.put(version, load(reader, self._new_id, self._upgrade, self._decoded))
+            if catalog is None
+            else catalog
+        )
 
 
 def _format_for(item: CatalogObject) -> int:

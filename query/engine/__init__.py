@@ -26,6 +26,7 @@ from phantomdb.query.errors import UndefinedTable, WrongObjectType
 from phantomdb.query.executors.placement import Placement
 from phantomdb.query.support.budgets import current_budget
 from phantomdb.query.tables.rows import TableStore
+from phantomdb.query.upgrade import upgraded
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store
@@ -109,7 +110,7 @@ class QueryEngine:
         placement for the time when the store has sharded tables."""
         self._open_session = None if open_session is None else WeakMethod(open_session)
         self.store, self.shortcuts, self.transaction_bytes = store, shortcuts, store.transaction_bytes
-        self.tables = TableStore(store)
+        self.tables = TableStore(store, upgraded)
         self.tables.sample_in_groups = lambda *asked: self.placement.sample(*asked)  # noqa: PLW0108 - it may change
         self._make_sharded = sharded
         self.limits = account.Limits.of(store.options)
@@ -168,30 +169,6 @@ class QueryEngine:
         from phantomdb.query.tables.upkeep import Upkeep
 
         return Upkeep(self.tables, self.background_context, lambda: self.placement.group_work())  # noqa: PLW0108
-
-    def may_have_outdated_keys(self) -> bool:
-        """Whether a table has stems, or a key that is more than plain values in order. These may have an outdated
-        format. This test spares most databases the import of the modules that find out."""
-        try:
-            tables = [item for item in self.tables.catalogs.as_of(0).objects.values() if isinstance(item, Table)]
-        except PhantomError:  # the first statement reports it
-            return False
-        for table in tables:
-            if any(column.generated or not column.type.innermost.is_primitive for column in table.columns) or any(
-                part.expression for index in table.indexes for part in index.columns
-            ):
-                from phantomdb.query.indexes.quoted_texts import is_quoted
-                from phantomdb.query.indexes.stems import holds_stems
-
-                if holds_stems(table) or is_quoted(table):
-                    return True
-            keyed = [part.type_in(table) for index in table.indexes for part in index.columns]
-            keyed += [column.type for column in table.columns if column.id in table.key_columns]
-            if any(type_.has_key for type_ in keyed) or any(
-                index.method != "btree" or index.predicate or not index.is_ordered for index in table.indexes
-            ):
-                return True
-        return False
 
     def detached_routines(self, caller: Caller | None = None, table: Table | None = None) -> DetachedRoutines:
         """Runs users' functions for work that has no session, with the role and settings of the session `caller`."""

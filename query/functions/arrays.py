@@ -24,6 +24,7 @@ from phantomdb.query.functions.registry import DuckDBSql, Like, Volatility, reso
 from phantomdb.query.values import BIGINT, BOOL, INT, TEXT, Kind, Type, array
 from phantomdb.query.values.casts import output_writer
 from phantomdb.query.values.coercion import unlimited
+from phantomdb.query.values.keys import part_key
 from phantomdb.query.values.ordering import Key, sort_key
 
 T = TypeVar("T")
@@ -791,4 +792,23 @@ scalar(
     volatility=Volatility.STABLE,
     is_internal=True,
     shown_as="variadic({0}, {rest})",
+)
+
+
+def _sorted_by_keys(types: Sequence[Type], items: list[object], is_descending: bool, nulls_first: bool) -> list[object]:
+    assert types[0].element is not None
+    values = sorted([item for item in items if item is not None], key=part_key(types[0].element), reverse=is_descending)
+    nulls = [None] * (len(items) - len(values))
+    return nulls + values if nulls_first else values + nulls
+
+
+scalar(
+    "sorted by rank",
+    (Like.ARRAY, BOOL, BOOL),
+    Like.ARRAY,
+    _sorted_by_keys,
+    None,
+    "the array in order: descending or not, with NULL first or not",
+    takes_types=True,
+    is_internal=True,
 )

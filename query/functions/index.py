@@ -109,6 +109,7 @@ NAMES: dict[str, set[str]] = {
         "slice from",
         "slice to",
         "slices",
+        "sorted by rank",
         "string_to_array",
         "subscript",
         "trim_array",
@@ -401,15 +402,6 @@ NAMES: dict[str, set[str]] = {
         "routine rows",
         "transition rows",
     },
-    "functions.sort_keys": {
-        "address rank",
-        "element ranks",
-        "rank and text",
-        "ranked address",
-        "ranked value",
-        "sorted by rank",
-        "value rank",
-    },
     "functions.subscripts": {
         "with element",
         "with member",
@@ -559,6 +551,14 @@ NAMES: dict[str, set[str]] = {
         "user",
         "uuid_generate_v4",
         "version",
+    },
+    "upgrade.ranks": {
+        "address rank",
+        "element ranks",
+        "rank and text",
+        "ranked address",
+        "ranked value",
+        "value rank",
     },
 }
 

@@ -1,4 +1,4 @@
-"""Maintenance that runs in a session: ANALYZE, and the rebuilding of keys in an outdated format.
+"""Maintenance that runs in a session: ANALYZE.
 
 It imports sessions and what is below that.
 """

@@ -36,7 +36,7 @@ from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
 from phantomdb.query._ext.rows.spilling.spool import spooled
 from phantomdb.query.catalog.keys import ROWS_PREFIX, VERSION_KEY, id_range
 from phantomdb.query.catalog.sequences import SequenceStore
-from phantomdb.query.catalog.storage import CatalogCache, fence_key
+from phantomdb.query.catalog.storage import CatalogCache, Upgrade, fence_key
 from phantomdb.query.errors import FeatureNotSupported, ObjectInUse, StatementTooComplex
 from phantomdb.query.tables.deferred_triggers import DeferredTriggers, Fired
 from phantomdb.query.tables.layout_cache import LayoutCache
@@ -115,8 +115,8 @@ def await_visible(core: TransactionCore, start: bytes, stop: bytes) -> None:
 class _Catalogs(CatalogCache):
     """Where there may be groups, the rules of sharded tables change with the catalog."""
 
-    def __init__(self, store: Store, new_id: Callable[[], int], layouts: LayoutCache) -> None:
-        super().__init__(store, new_id)
+    def __init__(self, store: Store, new_id: Callable[[], int], upgrade: Upgrade, layouts: LayoutCache) -> None:
+        super().__init__(store, new_id, upgrade)
         self._engine, self._layouts = store.engine, layouts
 
     def change(self, transaction: KeyTransaction, catalog: Catalog, private: Container[int] = ()) -> None:
@@ -149,12 +149,12 @@ class Sampler(Protocol):
 class TableStore:
     """The state that all transactions of a database share about its tables. All threads may use it."""
 
-    def __init__(self, store: Store, clock: Callable[[], datetime.datetime] = utc_now) -> None:
+    def __init__(self, store: Store, upgrade: Upgrade, clock: Callable[[], datetime.datetime] = utc_now) -> None:
         self.store = store
         self.clock = clock  # time with a zone, for the expiry of rows
         self.sequences = SequenceStore(store)
         self.layouts = LayoutCache(partial(_use_large_values, store))
-        self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, self.layouts)
+        self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, upgrade, self.layouts)
         self.sample_in_groups: Sampler = lambda _table, _numbers, _core: None  # the engine sets its Placement's
         self.moving = threading.Lock()  # of the thread that copies a table into the groups
 

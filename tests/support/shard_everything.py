@@ -14,6 +14,7 @@ from phantomdb.embedded.instance import Instance
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.tables import sharding, sharding_rules
 from phantomdb.query.tables.rows import TableStore
+from phantomdb.query.upgrade import upgraded
 from tests.simulator.local_groups import LocalGroups
 
 GROUPS = 2
@@ -90,7 +91,7 @@ def shard_everything(patch: pytest.MonkeyPatch) -> None:
         store = instance.store
         if type(store) is Store and store.replica is None:
             vars(store)["groups"] = LocalGroups(store, GROUPS, led={0})
-            sharding.shard_tables(TableStore(store))
+            sharding.shard_tables(TableStore(store, upgraded))
 
     def release_with_groups(store: Store, log_is_empty: bool) -> None:
         if groups := vars(store).pop("groups", None):

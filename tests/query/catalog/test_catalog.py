@@ -41,6 +41,7 @@ from phantomdb.query.catalog.sequences import SequenceStore
 from phantomdb.query.catalog.storage import CatalogCache, fence_key, load, load_statistics, save, save_statistics
 from phantomdb.query.errors import DuplicateTable, UndefinedSchema, UndefinedTable, WrongObjectType
 from phantomdb.query.plans import plan
+from phantomdb.query.upgrade import upgraded
 from phantomdb.query.values import BIGINT, INT, TEXT
 
 Opener = Callable[..., phantomdb.Database]
@@ -53,7 +54,7 @@ ITEM = TableDefinition(
 
 
 def cache_of(db: phantomdb.Database) -> CatalogCache:
-    return CatalogCache(db.store, SequenceStore(db.store).new_id)
+    return CatalogCache(db.store, SequenceStore(db.store).new_id, upgraded)
 
 
 def fresh() -> Catalog:
@@ -445,11 +446,11 @@ def test_a_damaged_catalog_is_refused(db: phantomdb.Database) -> None:
         for data in bad:
             keys.put(key, data)
             with keys.snapshot_at(0) as snapshot, pytest.raises(CorruptionError):
-                load(snapshot, catalog.new_id)
+                load(snapshot, catalog.new_id, upgraded)
         keys.put(key, good)
     keys.put(object_key(a), storage.encode(replace(table_named(catalog, "b"), id=a)))  # two tables of one name
     with keys.snapshot_at(0) as snapshot, pytest.raises(CorruptionError, match="contradicts itself"):
-        load(snapshot, catalog.new_id)
+        load(snapshot, catalog.new_id, upgraded)
 
 
 def test_concurrent_readers_see_only_whole_changes(db: phantomdb.Database) -> None:

@@ -28,6 +28,7 @@ from phantomdb.query.catalog.objects import IndexColumn, Table
 from phantomdb.query.catalog.sequences import SequenceStore
 from phantomdb.query.catalog.storage import CatalogCache
 from phantomdb.query.errors import QueryError
+from phantomdb.query.upgrade import upgraded
 from phantomdb.query.values import INT
 from tests.support.storage import databases
 
@@ -231,7 +232,7 @@ ends = st.lists(st.sampled_from(["commit", "commit", "rollback", "reopen"]), min
 def opened(disk: MemoryFileSystem) -> tuple[phantomdb.Database, CatalogCache]:
     with mock.patch("phantomdb.embedded.instance.needs_upkeep", return_value=False):  # nobody builds the indexes
         db = databases.opened(disk)
-    return db, CatalogCache(db.store, SequenceStore(db.store).new_id)
+    return db, CatalogCache(db.store, SequenceStore(db.store).new_id, upgraded)
 
 
 @pytest.mark.heavy

@@ -13,13 +13,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from msgspec.structs import replace
 
 import phantomdb
 from phantomdb.query import errors as e
-from phantomdb.query.catalog import codec
-from phantomdb.query.plans import plan
-from phantomdb.query.values import BOOL, INT, JSON, JSON_AS_JSONB, JSON_NULL, JSON_TEXT, TEXT, array
+from phantomdb.query.values import JSON_NULL
 from tests.support.old_formats import json_as_jsonb
 
 WRITTEN = ' {"type":"paid", "id":1e2,\n "a":[1, {"b" : null}], "\\u0069d":2.50} '
@@ -300,12 +297,3 @@ def test_a_new_table_can_be_attached_to_one_of_an_earlier_release(db: phantomdb.
         db.sql("CREATE TABLE hooks (id integer NOT NULL, body jsonb) PARTITION BY RANGE (id)")
     db.sql("ALTER TABLE hooks ATTACH PARTITION hook FOR VALUES FROM (1) TO (9)")
     assert db.sql("SELECT body FROM hooks WHERE id < 3 ORDER BY id").fetchall() == [(READ,), (PASSED,)]
-
-
-def test_a_stored_call_with_documents_means_the_function_of_jsonb() -> None:
-    numbers, yes = plan.Literal(array(INT), [1]), plan.Literal(BOOL, True)
-    stored = codec.encode(plan.Call(JSON_AS_JSONB, "array_to_json", (numbers, yes)))
-    assert codec.decode(stored, plan.Call) == plan.Call(JSON, "to_jsonb", (numbers,))
-    for type_, name in ((JSON, "jsonb_typeof"), (JSON_TEXT, "json_typeof")):
-        call = plan.Call(TEXT, "json_typeof", (plan.Literal(type_, None),))
-        assert codec.decode(codec.encode(call), plan.Call) == replace(call, name=name)

@@ -16,6 +16,7 @@ from phantomdb.query.tables import work
 from phantomdb.query.tables.rows import RowTransaction, TableStore
 from phantomdb.query.tables.statement import RowStatement
 from phantomdb.query.tables.writer import TableWriter
+from phantomdb.query.upgrade import upgraded
 from phantomdb.query.values import BOOL, INT, Type
 
 
@@ -32,7 +33,7 @@ class Work(NamedTuple):
 class House:
     def __init__(self, database: phantomdb.Database) -> None:
         self.database = database
-        self.tables = TableStore(database.store)
+        self.tables = TableStore(database.store, upgraded)
 
     @contextmanager
     def transaction(self, **options: Any) -> Iterator[RowTransaction]:

@@ -12,13 +12,15 @@ from msgspec.structs import replace
 
 from phantomdb.query import values
 from phantomdb.query.errors import ArraySubscriptError, QueryError
-from phantomdb.query.functions.json.twins import READERS as JSON_READERS
-from phantomdb.query.functions.json.twins import WRITERS as JSON_WRITERS
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder, is_untyped
 from phantomdb.query.values import JSON, JSON_AS_JSONB, JSON_TEXT, TEXT, Kind
 
 _PARTS = ("->", "#>")
+_READERS = frozenset(  # their first argument is json
+    """json_array_elements json_array_elements_text json_array_length json_each json_each_text json_extract_path
+    json_extract_path_text json_object_keys json_strip_nulls json_typeof""".split()
+)
 
 
 def reads_text(builder: Builder, argument: plan.Expression) -> bool:
@@ -29,9 +31,9 @@ def reads_text(builder: Builder, argument: plan.Expression) -> bool:
 
 def meant(builder: Builder, name: str, arguments: Sequence[plan.Expression]) -> str:
     """Returns the built-in function that a call means: the named one, or its twin of jsonb."""
-    if name not in JSON_READERS or not arguments:
+    if name not in _READERS or not arguments:
         return name
-    return name if reads_text(builder, arguments[0]) else JSON_READERS[name]
+    return name if reads_text(builder, arguments[0]) else name.replace("json", "jsonb")
 
 
 def labelled(name: str, arguments: Sequence[plan.Expression], value: plan.Expression) -> plan.Expression:
@@ -47,7 +49,7 @@ def of_fields(
     builder: Builder, function: str, names: Sequence[str], fields: Sequence[plan.Expression]
 ) -> plan.Expression:
     """Returns the object that `function` makes of a row with these fields."""
-    if function not in JSON_WRITERS:
+    if "jsonb" in function:
         pairs = [part for name, field in zip(names, fields, strict=True) for part in (plan.Literal(TEXT, name), field)]
         return builder.call("jsonb_build_object", pairs)
     from phantomdb.query.values.json import write_json

@@ -1,12 +1,12 @@
 """The functions by which earlier releases compared rows and arrays of labels. Their stored views and conditions call
-them. The vector executor uses "sorted by rank"."""
+them."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 from phantomdb.query.functions.registry import Like, scalar
-from phantomdb.query.values import BOOL, BYTES, INET, TEXT, Type, array
+from phantomdb.query.values import BYTES, INET, TEXT, Type, array
 from phantomdb.query.values.casts import cast, to_text
 from phantomdb.query.values.keys import part_key
 
@@ -35,23 +35,6 @@ def _value_of_key(types: Sequence[Type], data: bytes | None, _null: None) -> obj
     return cast(data[-_SIZE_BYTES - size : -_SIZE_BYTES].decode(), TEXT, types[1])
 
 
-def _sorted(types: Sequence[Type], items: list[object], is_descending: bool, nulls_first: bool) -> list[object]:
-    assert types[0].element is not None
-    values = sorted([item for item in items if item is not None], key=part_key(types[0].element), reverse=is_descending)
-    nulls = [None] * (len(items) - len(values))
-    return nulls + values if nulls_first else values + nulls
-
-
-scalar(
-    "sorted by rank",
-    (Like.ARRAY, BOOL, BOOL),
-    Like.ARRAY,
-    _sorted,
-    None,
-    "the array in order: descending or not, with NULL first or not",
-    takes_types=True,
-    is_internal=True,
-)
 scalar(
     "value rank",
     (Like.ANY,),

@@ -23,11 +23,18 @@ from phantomdb.query.support.library_contents import service
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.engine import QueryEngine
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.query.tables.rows import RowTransaction, TableStore
+    from phantomdb.query.tables.upkeep import Upkeep
 
 LOGGER = "phantomdb.indexes"
 T = TypeVar("T")
+
+
+class _Engine(Protocol):
+    tables: TableStore
+
+    @property
+    def upkeep(self) -> Upkeep: ...
 
 
 class _Session(Protocol):
@@ -36,7 +43,7 @@ class _Session(Protocol):
     def close(self) -> None: ...
 
 
-def rebuild_outdated(engine: QueryEngine, open_session: Callable[[str], _Session]) -> None:
+def rebuild_outdated(engine: _Engine, open_session: Callable[[str], _Session]) -> None:
     """`open_session`: gives a session of the admin in the database of that name."""
     catalog = engine.tables.catalogs.as_of(0)
     tables = [item for item in catalog.objects.values() if isinstance(item, Table)]
@@ -55,7 +62,7 @@ def rebuild_outdated(engine: QueryEngine, open_session: Callable[[str], _Session
     warn_of_stems(engine)
 
 
-def warn_of_stems(engine: QueryEngine) -> None:
+def warn_of_stems(engine: _Engine) -> None:
     """Names each table that still has stems of another stemmer, in the log and in stats()."""
     for table in engine.tables.catalogs.as_of(0).objects.values():
         if isinstance(table, Table) and (message := stems_warning(table)) is not None:
@@ -77,7 +84,7 @@ def _rebuild(session: _Session, table: int, number: int, rows: RowTransaction) -
             session.define(rows, lambda catalog: Change(catalog.with_object(with_marks(catalog.table(table), left))))
 
 
-def _report(engine: QueryEngine, table: Table, number: int, error: PhantomError) -> None:
+def _report(engine: _Engine, table: Table, number: int, error: PhantomError) -> None:
     import logging
 
     name = next((index.name for index in table.indexes if index.id == number), table.primary_key_name)
