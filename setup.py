@@ -110,9 +110,9 @@ def sources(pattern: str) -> list[Path]:
 
 
 def extensions() -> list[Extension]:
-    """The headers of storage/ serve all extensions, and any other header those in its folder."""
+    """The headers of support/ serve all extensions, and any other header those in its folder."""
     headers = sources("*.h")
-    common = [header for header in headers if header.parent.name == "storage"]
+    common = [header for header in headers if header.parent == SOURCES[0] / "support"]
     files = {SHARED: [], **{".".join(path.with_suffix("").parts): [str(path)] for path in sources("*.pyx")}}
     return [
         Extension(

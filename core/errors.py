@@ -10,8 +10,6 @@ import os
 import threading
 from typing import Any, ClassVar
 
-from phantomdb.core._ext.storage import status as _status
-
 
 class PhantomError(Exception):
     """Base of all errors. `path`, `offset` (bytes) and `errno` are set where a file is involved."""
@@ -232,29 +230,3 @@ def unless_exiting(error: BaseException) -> BaseException:
 
 def database_closed(*arguments: Any, **more: Any) -> BaseException:
     return unless_exiting(DatabaseClosed(*arguments, **more))
-
-
-for _number, _class in {
-    _status.NO_MEMORY: OutOfMemory,
-    _status.IO_ERROR: StorageError,
-    _status.NO_SPACE: DiskFull,
-    _status.CORRUPTION: CorruptionError,
-    _status.CLOSED: database_closed,
-    _status.SNAPSHOT_CLOSED: SnapshotClosed,
-    _status.FORKED: ForkedProcess,
-    _status.CONFLICT: RetryableConflict,
-    _status.TOO_LARGE: LimitExceeded,
-    _status.NOT_FOUND: FileMissing,
-    _status.FAILED: WritesStopped,
-    _status.INVALID: InvalidArgument,
-    _status.NEWER_FORMAT: NewerFormat,
-    _status.LOCKED: DatabaseLocked,
-    _status.EXISTS: FileAlreadyExists,
-    _status.SNAPSHOT_TOO_OLD: SnapshotTooOld,
-    _status.FEED_LOST: FeedLost,
-    _status.NOT_LEADER: NotLeader,
-    _status.COMMIT_UNKNOWN: commit_unknown,
-    _status.READ_ONLY: ReadOnlyDatabase,
-    _status.WRITE_SET_FULL: WriteSetFull,
-}.items():
-    _status.register_exception(_number, _class)

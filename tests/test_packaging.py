@@ -191,10 +191,10 @@ def test_sdist_holds_sources_once(sdist: Path) -> None:
         "pyproject.toml",
         "tests/test_packaging.py",
         "phantomdb/py.typed",
-        "phantomdb/core/_ext/storage/platform.h",
-        "phantomdb/core/_ext/storage/status.pyx",
-        "phantomdb/core/_ext/storage/status.pxd",
-        "phantomdb/core/_ext/storage/status.pyi",
+        "phantomdb/core/_ext/support/platform.h",
+        "phantomdb/core/_ext/support/status.pyx",
+        "phantomdb/core/_ext/support/status.pxd",
+        "phantomdb/core/_ext/support/status.pyi",
     ):
         assert names.count(needed) == 1, needed
 

@@ -18,7 +18,7 @@ from tests.support.paths import ROOT
 pytestmark = [pytest.mark.long, pytest.mark.needs("installation")]
 
 GENERATED = ROOT / "build" / "release" / "cython"
-HEADERS = [ROOT / "core/_ext/storage", ROOT / "query/library/_ext/search"]
+HEADERS = [ROOT / "core/_ext/support", ROOT / "query/library/_ext/search"]
 APPLE, ARM = "aarch64-macos", "aarch64-linux-musl"
 
 # It ends with 0 if the processor's instructions give the check value of RFC 3720, by whole words and by single bytes.

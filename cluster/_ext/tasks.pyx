@@ -1,4 +1,4 @@
-"""Futures, and the running of coroutines that await them; ../transactions/tasks.py says what for.
+"""Futures, and the running of coroutines that await them; ../tasks.py says what for.
 
 One request between nodes passes a dozen futures, so they are compiled.
 """

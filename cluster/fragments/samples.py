@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from phantomdb.cluster.fragments.messages import WRITES_BYTES, Declined, Sample, Sampled
 from phantomdb.cluster.fragments.portable import table_for_groups
 from phantomdb.cluster.fragments.row_sets import RowCodec
-from phantomdb.core._ext.sharding.batches import decode
+from phantomdb.core._ext.storage.sharding.batches import decode
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.messages import Read

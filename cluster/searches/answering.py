@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from msgspec import DecodeError, msgpack
 
 from phantomdb.cluster.searches.messages import Answer, Attachment, Declined, Request, Task
-from phantomdb.core._ext.sharding.batches import decode, reads_of
+from phantomdb.core._ext.storage.sharding.batches import decode, reads_of
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.query._ext.rows.index_search import EntryReader

@@ -1,7 +1,7 @@
 """The calls that only Linux has, each beside a twin for other systems.
 
 The twins serve everywhere else, and on Linux if PHANTOMDB_PORTABLE=1 is in the environment: so they are tested.
-_ext/storage/system.h does the same for the extensions.
+_ext/support/system.h does the same for the extensions.
 """
 
 from __future__ import annotations

@@ -14,8 +14,8 @@ from msgspec import Struct
 
 from phantomdb.attached.messages import Handlers, Intents
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core._ext.sharding.batches import SortedWrites, encode_range, reads_of
-from phantomdb.core._ext.sharding.state import conflict_holder, note_conflict
+from phantomdb.core._ext.storage.sharding.batches import SortedWrites, encode_range, reads_of
+from phantomdb.core._ext.storage.sharding.state import conflict_holder, note_conflict
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, TransactionClosed
 from phantomdb.core.support import stopping

@@ -13,7 +13,7 @@ from contextvars import Context
 from sys import getallocatedblocks, setswitchinterval
 from time import monotonic
 
-from phantomdb.core._ext.storage.budget import wraps_allocators
+from phantomdb.core._ext.support.budget import wraps_allocators
 from phantomdb.protocol._ext.arenas import manage_arenas
 
 # Python's own thresholds cause several times as many full garbage collections while clients connect.

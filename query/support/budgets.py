@@ -1,6 +1,6 @@
 """Budgets of memory: a server runs a request by `run_within(budget, work)`, whatever its language.
 
-Everything that the thread allocates meanwhile counts until it is freed (_ext/storage/budget.pyx). Past the budget the
+Everything that the thread allocates meanwhile counts until it is freed (_ext/support/budget.pyx). Past the budget the
 work ends, by MemoryError or at the next check of its cancellation, and run_within() raises MemoryBudgetExceeded.
 
 Loading a module is exempt. All later requests share the module, and one that fails halfway may have registered half of
@@ -13,7 +13,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar, cast
 
-from phantomdb.core._ext.storage.budget import (
+from phantomdb.core._ext.support.budget import (
     Budget,
     charged_to,
     current_budget,

@@ -48,7 +48,7 @@ def build() -> None:
     shutil.rmtree(package, ignore_errors=True)
     shutil.copytree(ROOT / "phantomdb", package)
     for folder, names in PARSERS.items():
-        headers = [f"-I{path}" for path in (sysconfig.get_path("include"), package / "core/_ext/storage")]
+        headers = [f"-I{path}" for path in (sysconfig.get_path("include"), package / "core/_ext/support")]
         for name in names.split():
             source, built = GENERATED / folder / f"{name}.c", BUILD / (name + sysconfig.get_config_var("EXT_SUFFIX"))
             if not built.exists() or built.stat().st_mtime < source.stat().st_mtime:

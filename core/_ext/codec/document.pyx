@@ -20,9 +20,9 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from cpython.long cimport PyLong_CheckExact
 from cpython.unicode cimport PyUnicode_DATA, PyUnicode_GET_LENGTH
 
-from ..storage.keys cimport Input, input_close, input_open
-from ..storage.platform cimport get_u16, get_u32, get_u64, put_u16, put_u32
-from ..storage.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
+from .keys cimport Input, input_close, input_open
+from ..support.platform cimport get_u16, get_u32, get_u64, put_u16, put_u32
+from ..support.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
 from .objects cimport (float_text, invalid_document, own_value, registered_to_python, registered_value, scalar_append,
                        scalar_kind, scalar_to_python, text_utf8)
 from .scalars cimport (BSON_TIMESTAMP_BYTES, Buffer, DECIMAL_NEGATIVE, VALUE_ARRAY, VALUE_BINARY, VALUE_BOOL,

@@ -25,9 +25,9 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memchr, memcmp
 
-from ..storage.keys cimport Input, input_close, input_open
-from ..storage.platform cimport get_u64, put_u64
-from ..storage.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail
+from .keys cimport Input, input_close, input_open
+from ..support.platform cimport get_u64, put_u64
+from ..support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail
 from .document cimport (Container, MAX_DOCUMENT_DEPTH, container_finish, container_open, container_piece, piece_end)
 from .key_values cimport (NUMBER_MINUS_INFINITY, NUMBER_NAN, KeyReader, key_damaged, key_invert, next_byte,
                           put_any_number, put_decimal, put_fixed, put_float, put_guarded_text, put_int, put_text,

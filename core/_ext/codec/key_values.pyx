@@ -4,8 +4,8 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp, memcpy, memset
 
-from ..storage.platform cimport get_u64, put_u64
-from ..storage.status cimport CORRUPTION, NO_OFFSET, fail
+from ..support.platform cimport get_u64, put_u64
+from ..support.status cimport CORRUPTION, NO_OFFSET, fail
 from .objects cimport float_parse, float_text
 from .scalars cimport (Buffer, DECIMAL_INFINITY, DECIMAL_MINUS_INFINITY, DECIMAL_NAN, DECIMAL_NEGATIVE,
                        DECIMAL_POSITIVE, Number, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, buffer_append, buffer_byte,

@@ -6,7 +6,7 @@ has only its Decimal: it has too many digits, an exponent above 0, is a negative
 cimport cython
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
-from ..storage.status cimport checked
+from ..support.status cimport checked
 from .scalars cimport DECIMAL_SCALE_BIAS, int_get
 
 import decimal

@@ -14,7 +14,7 @@ from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport strlen
 
-from ..storage.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail, raise_status
+from ..support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail, raise_status
 from .numeric cimport Numeric, stored_numeric
 from .scalars cimport (Buffer, Civil, DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, MIN_SPAN_MICROSECONDS, Span, UUID_BYTES,
                         VALUE_BOOL, VALUE_BYTES, VALUE_CODE, VALUE_DATE, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT,

@@ -2,9 +2,9 @@
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..storage.keys cimport Input
-from ..storage.platform cimport get_u16, get_u32
-from ..storage.status cimport CORRUPTION, NO_OFFSET, fail
+from .keys cimport Input
+from ..support.platform cimport get_u16, get_u32
+from ..support.status cimport CORRUPTION, NO_OFFSET, fail
 from .scalars cimport Buffer
 
 cdef enum FieldState:                # of a field of a record or key

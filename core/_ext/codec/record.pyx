@@ -15,9 +15,9 @@ from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 
 from ..support.giving_up import WrongType
-from ..storage.keys cimport Input, input_close, input_open
-from ..storage.platform cimport put_u16, put_u32
-from ..storage.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
+from .keys cimport Input, input_close, input_open
+from ..support.platform cimport put_u16, put_u32
+from ..support.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
 from .document cimport document_append, document_to_python
 from .objects cimport json_null, scalar_append, scalar_to_python
 from .scalars cimport (Buffer, VALUE_ANY, VALUE_ARRAY, VALUE_BOOL, VALUE_INT, VALUE_UUID, buffer_free, buffer_init,

@@ -5,8 +5,8 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free
 from libc.string cimport memcpy
 
-from ..storage.platform cimport get_u16, get_u32, get_u64, put_u64
-from ..storage.status cimport CORRUPTION, NO_OFFSET, fail
+from ..support.platform cimport get_u16, get_u32, get_u64, put_u64
+from ..support.status cimport CORRUPTION, NO_OFFSET, fail
 
 # query/values Kind; on disk
 cdef enum ValueKind:

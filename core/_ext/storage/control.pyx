@@ -20,10 +20,11 @@ from .log.writer cimport (Log, log_begin_prepared, log_bytes, log_current_segmen
 from .log.segments cimport (SegmentPool, segment_free, segment_grain, segments_lock, segments_prepare, segments_unlink,
                             segments_unlock)
 from .memtable.memtable cimport Memtable, MemtableHandle, memtable_retain
-from .platform cimport (add_u32, add_u64, coarse_unix_ms, condition_broadcast, condition_wait_ms, full_fence, load_u32,
-                        load_u64, monotonic_ns, mutex_lock, mutex_unlock, store_u32, store_u64, sub_u32)
-from .sharding cimport Sharding, next_stamp
-from .status cimport FAILED, INVALID, NO_OFFSET, READ_ONLY, fail, raise_status
+from ..support.platform cimport (add_u32, add_u64, coarse_unix_ms, condition_broadcast, condition_wait_ms, full_fence,
+                                 load_u32, load_u64, monotonic_ns, mutex_lock, mutex_unlock, store_u32, store_u64,
+                                 sub_u32)
+from .shards cimport Sharding, next_stamp
+from ..support.status cimport FAILED, INVALID, NO_OFFSET, READ_ONLY, fail, raise_status
 from .sstable.table cimport Table, TableCacheHandle, TableHandle, table_retain
 from .value_log.values cimport value_log_newest, value_log_remove, value_log_roll, value_log_sync
 from .tree.view cimport Level, Partition, View, view_gather_tombstones, view_new, view_release

@@ -16,11 +16,11 @@ from .disk.files cimport FileSystem
 from .cursors.gaps cimport DeadKeys, Gaps
 from .guard cimport Guard
 from .log.writer cimport Log
-from .platform cimport condition_t, mutex_t
+from ..support.platform cimport condition_t, mutex_t
 from .replicas.quorum cimport Quorum
 from .transactions.read_set cimport ReadSet
 from .transactions.runs cimport RunFolder
-from .status cimport ErrorDetail
+from ..support.status cimport ErrorDetail
 from .sstable.table cimport TableCache
 from .transactions.validation cimport Validation
 from .value_log.values cimport ValueLog
@@ -68,7 +68,7 @@ cdef class Engine:
     cdef uint64_t batch_bytes_max                # of one commit in one partition's memtable
     cdef uint32_t used_partition_count           # a group uses only some of its partitions
     cdef int work_fd                             # an eventfd that wake() signals, for shared threads; -1: none
-    # sharded tables
+    # sharding
     cdef void *sharding  # a Sharding (sharding.pxd), which few modules need to know; never NULL
     cdef readonly object routing                 # core/storage/sharding/routing.py; None: all work is done here
     cdef bint has_router                         # the same, for code without the GIL

@@ -29,15 +29,16 @@ from .limits cimport MAX_MEMTABLES, MAX_PARTITIONS
 from .log.writer cimport log_append, log_close, log_current_segment, log_end_lsn, log_wait_durable
 from .memtable.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_entry_bytes,
                                  memtable_insert, memtable_new, memtable_prefetch, memtable_release)
-from .platform cimport (add_u32, add_u64, condition_broadcast, condition_destroy,
-                        condition_init, condition_wait_ms, full_fence, load_u32, load_u64, monotonic_ns,
-                        mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, sleep_us, store_ptr,
-                        store_u32, store_u64, sub_u32, watch_forks)
+from ..support.platform cimport (add_u32, add_u64, condition_broadcast, condition_destroy, condition_init,
+                                 condition_wait_ms, full_fence, load_u32, load_u64, monotonic_ns, mutex_destroy,
+                                 mutex_init, mutex_lock, mutex_trylock, mutex_unlock, sleep_us, store_ptr, store_u32,
+                                 store_u64, sub_u32, watch_forks)
 from .replicas.quorum cimport quorum_free, quorum_wait
-from .sharding cimport NEEDS_GRANT, RAISED, RULES_PREFIX, Sharding, next_stamp, note_rule
-from .status cimport (BUSY, CLOSED, COMMIT_UNKNOWN, CONFLICT, FAILED, FORKED, INVALID, NO_MEMORY, NO_OFFSET, NOT_LEADER,
-                      READ_ONLY, SNAPSHOT_TOO_OLD, TOO_LARGE, error_detail, fail, raise_status)
-from .status import keep_raised
+from .shards cimport NEEDS_GRANT, RULES_PREFIX, Sharding, next_stamp, note_rule
+from ..support.status cimport (BUSY, CLOSED, COMMIT_UNKNOWN, CONFLICT, FAILED, FORKED, INVALID, NOT_LEADER, NO_MEMORY,
+                               NO_OFFSET, RAISED, READ_ONLY, SNAPSHOT_TOO_OLD, TOO_LARGE, error_detail, fail,
+                               raise_status)
+from ..support.status import keep_raised
 from .sstable.table cimport table_cache_free, table_cache_new
 from .transactions.speculation cimport is_speculative
 from .transactions.validation cimport validate

@@ -1,16 +1,16 @@
 # Which writes a store still takes while its disk is full (core/storage/reserve.py): those that remove data.
 #
 # A DELETE may put keys too, by its triggers, its foreign keys or the counts of an index. So a batch passes unless it
-# puts more keys of users than it deletes. The database's own keyspaces, such as the catalog, do not count.
+# puts more keys of users than it deletes. The database's own keyspaces do not count.
 from libc.stddef cimport size_t
 from libc.stdint cimport int64_t, uint64_t
 
 from .batch cimport Operation, operation_get
 from .engine cimport Engine
-from .platform cimport load_u32
-from .sharding cimport TABLES_PREFIX
+from ..support.platform cimport load_u32
+from .shards cimport TABLES_PREFIX
 from .sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
-from .status cimport NO_OFFSET, NO_SPACE, fail
+from ..support.status cimport NO_OFFSET, NO_SPACE, fail
 
 cdef enum:
     KEY_VALUE_PREFIX = 0x6B          # k: the keyspace of db.kv

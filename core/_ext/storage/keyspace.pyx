@@ -18,13 +18,13 @@ from .engine cimport DURABILITY_COMMIT, Engine
 from .full_disk cimport growth_of, refuse_growth
 from .guard cimport guard_enter, guard_exit
 from .hashing cimport key_hash, prefix_of_hash
-from .keys cimport (Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, input_close, input_open, key_build,
-                    key_free)
-from .platform cimport load_ptr, load_u64
+from ..codec.keys cimport (Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, input_close, input_open, key_build,
+                           key_free)
+from ..support.platform cimport load_ptr, load_u64
 from .routed cimport routes_commit, routes_key, routes_range, routing_of
 from .cursors.scan cimport Scan, open_scan
-from .sharding cimport PLACED_PREFIX, TABLES_PREFIX, Sharding
-from .status cimport BUSY, CORRUPTION, NO_OFFSET, SNAPSHOT_CLOSED, TOO_LARGE, fail, raise_status
+from .shards cimport PLACED_PREFIX, TABLES_PREFIX, Sharding
+from ..support.status cimport BUSY, CORRUPTION, NO_OFFSET, SNAPSHOT_CLOSED, TOO_LARGE, fail, raise_status
 from .value_log.values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read, value_log_sync
 from .tree.view cimport View, view_changed_range, view_get, view_prefetch
 

@@ -17,8 +17,8 @@ from .sstable.block cimport KIND_PUT
 from .cursors.cursor cimport bswap64
 from .hashing cimport key_hash
 from .memtable.memtable cimport Memtable, memtable_entry_bytes, memtable_insert
-from .platform cimport get_u64
-from .sharding cimport LATE_PREFIX
+from ..support.platform cimport get_u64
+from .shards cimport LATE_PREFIX
 
 cdef enum:
     LATE_HASH_PREFIX = 1

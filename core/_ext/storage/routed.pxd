@@ -5,7 +5,7 @@ from libc.stddef cimport size_t
 from .cursors.cursor cimport Cursor
 from .engine cimport Engine
 from .transactions.read_set cimport ReadSet
-from .sharding cimport Sharding, may_be_sharded, may_reach_groups
+from .shards cimport Sharding, may_be_sharded, may_reach_groups
 
 cdef inline bint routes_key(Engine engine, const char *key, size_t key_size) noexcept nogil:
     return engine.has_rules and may_be_sharded(<Sharding *> engine.sharding, key, key_size)

@@ -12,9 +12,9 @@ from .sstable.block cimport KIND_PUT, KIND_RANGE_DELETE
 from .cursors.cursor cimport KEY_SLACK_BYTES, compare_keys
 from .guard cimport guard_enter, guard_exit
 from .transactions.read_set cimport read_set_key, read_set_key_count, read_set_range, read_set_range_count
-from .sharding cimport RAISED, RULES_PREFIX
-from .status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, fail, raise_status
-from .status import keep_raised
+from .shards cimport RULES_PREFIX
+from ..support.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, RAISED, fail, raise_status
+from ..support.status import keep_raised
 
 cdef struct Pages:
     Cursor cursor                    # first: a pointer to it is a pointer to the whole

@@ -1,1 +1,1 @@
-"""Limits of work that must not block its thread, and the exceptions by which such work gives up."""
+"""What all extensions stand on: the platform, statuses, the budget of memory, and the limits of inline work."""

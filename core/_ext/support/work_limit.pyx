@@ -6,7 +6,7 @@ is slow to read, so it is read only when the coarse clock has moved, which most 
 """
 from libc.stdint cimport uint64_t
 
-from ..storage.platform cimport coarse_unix_ms
+from .platform cimport coarse_unix_ms
 
 from decimal import Decimal
 from time import thread_time_ns

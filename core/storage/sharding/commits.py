@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from phantomdb.core._ext.sharding.batches import (
+from phantomdb.core._ext.storage.sharding.batches import (
     SortedWrites,
     decode,
     encode,
@@ -16,7 +16,7 @@ from phantomdb.core._ext.sharding.batches import (
     unvalidated_keys_of,
     writes_of,
 )
-from phantomdb.core._ext.sharding.placement import Rule, divide
+from phantomdb.core._ext.storage.sharding.placement import Rule, divide
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import LimitExceeded, RetryableConflict
 from phantomdb.core.storage.sharding import moves

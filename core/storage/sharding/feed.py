@@ -22,9 +22,9 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from phantomdb.core._ext.sharding.batches import encode_range
-from phantomdb.core._ext.sharding.state import rules_state
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.sharding.batches import encode_range
+from phantomdb.core._ext.storage.sharding.state import rules_state
 from phantomdb.core.errors import DatabaseClosed, FeedLost, SnapshotTooOld
 from phantomdb.core.storage.sharding.changes import UNMOVED_ROWS, Changes, Commit, Page, size_of, too_large
 from phantomdb.core.storage.sharding.messages import Read, Write, encode_request

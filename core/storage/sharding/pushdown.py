@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.sharding.batches import SortedWrites, decode, encode, encode_range
+from phantomdb.core._ext.storage.sharding.batches import SortedWrites, decode, encode, encode_range
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.storage.sharding.commits import Division
 from phantomdb.core.storage.sharding.messages import Read, encode_request, join

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.sharding.batches import (
+from phantomdb.core._ext.storage.sharding.batches import (
     begin_locking,
     decode,
     encode,
@@ -22,10 +22,10 @@ from phantomdb.core._ext.sharding.batches import (
     loaded,
     marks_here,
 )
-from phantomdb.core._ext.sharding.local_reads import LocalReads
-from phantomdb.core._ext.sharding.local_statements import LocalStatements
-from phantomdb.core._ext.sharding.placer import Placer, SmallStatement
-from phantomdb.core._ext.sharding.state import leads, note_conflict, set_routing
+from phantomdb.core._ext.storage.sharding.local_reads import LocalReads
+from phantomdb.core._ext.storage.sharding.local_statements import LocalStatements
+from phantomdb.core._ext.storage.sharding.placer import Placer, SmallStatement
+from phantomdb.core._ext.storage.sharding.state import leads, note_conflict, set_routing
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import GroupUnavailable, RetryableConflict
 from phantomdb.core.storage.locks.modes import Mode, definition_of

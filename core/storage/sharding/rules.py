@@ -1,7 +1,7 @@
 """The rules that say where the keys of a table or index lie. They are rows of the root, so a snapshot has its own.
 
     h              there are groups; tables that are declared as sharded get rules from here on
-    h | id         the rule (core/_ext/sharding/placement.pyx); empty: the keys are back in the root, or dropped
+    h | id         the rule (core/_ext/storage/sharding/placement.pyx); empty: the keys are back in the root, or dropped
     h | id | g     a gate: a large transaction is decided, but its versions of these keys are not all in the root yet
 
 A transaction reads by the rules of its snapshot, and writes by those that it leaves behind.
@@ -13,10 +13,10 @@ import time
 from collections.abc import Iterable
 from typing import Final
 
-from phantomdb.core._ext.sharding.placement import Rule
-from phantomdb.core._ext.sharding.state import may_be_ruled, newest_snapshot, rules_state, set_rules
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.sharding.placement import Rule
+from phantomdb.core._ext.storage.sharding.state import may_be_ruled, newest_snapshot, rules_state, set_rules
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, HASH_SLOT_COUNT, WouldBlock

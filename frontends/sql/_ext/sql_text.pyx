@@ -14,7 +14,7 @@ from libc.string cimport memchr
 
 from decimal import Decimal
 
-from phantomdb.core._ext.storage.status cimport raise_status
+from phantomdb.core._ext.support.status cimport raise_status
 from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_byte, buffer_free, buffer_init
 
 cdef extern from "Python.h":

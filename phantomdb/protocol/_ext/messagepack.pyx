@@ -19,7 +19,7 @@ from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
 from phantomdb.core._ext.support.giving_up import WrongValue
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, checked, fail, raise_status
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail, raise_status
 from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 
 cdef extern from "Python.h":

@@ -11,7 +11,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stddef cimport size_t
 
 from phantomdb.query._ext.rows.rows_fields cimport RowsFields
-from phantomdb.core._ext.storage.status cimport checked
+from phantomdb.core._ext.support.status cimport checked
 from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from phantomdb.query._ext.wire.fields cimport load
 from .answering cimport Answering

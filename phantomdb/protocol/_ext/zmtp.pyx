@@ -9,7 +9,7 @@ from libc.stdint cimport uint8_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memmove
 
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail
 from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 from .messagepack cimport Codec, take_list
 

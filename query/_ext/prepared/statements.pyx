@@ -10,7 +10,7 @@ cimport cython
 from cpython.list cimport PyList_GET_SIZE
 from libc.stdint cimport uint64_t
 
-from phantomdb.core._ext.storage.platform cimport load_u64
+from phantomdb.core._ext.support.platform cimport load_u64
 from phantomdb.core._ext.storage.transactions.transaction cimport (TRANSACTION_OPEN, TransactionCore, is_holding,
                                                                    is_pessimistic)
 from phantomdb.core._ext.storage.transactions.write_set cimport write_set_mark

@@ -12,11 +12,11 @@ from libc.stddef cimport size_t
 
 from phantomdb.core._ext.storage.cursors.cursor cimport compare_keys
 from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES
+from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
 from phantomdb.core._ext.storage.transactions.read_set cimport read_set_begin_range, read_set_extend_range
 from phantomdb.core._ext.storage.routed cimport routes_key, routing_of
 from phantomdb.core._ext.storage.cursors.scan cimport Scan, open_scan
-from phantomdb.core._ext.storage.status cimport checked
+from phantomdb.core._ext.support.status cimport checked
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.storage.transactions.write_set cimport write_set_ends_before
 from phantomdb.core._ext.codec.scalars cimport buffer_append, buffer_byte, buffer_free, buffer_init

@@ -2,9 +2,9 @@
 from libc.stddef cimport size_t
 
 from phantomdb.core._ext.storage.cursors.cursor cimport Cursor, compare_keys
-from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES
+from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
 from phantomdb.core._ext.storage.transactions.own_rows cimport own_rows_cursor
-from phantomdb.core._ext.storage.status cimport raise_status
+from phantomdb.core._ext.support.status cimport raise_status
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from .row_reader cimport ROWS_PREFIX
 

@@ -7,9 +7,9 @@ from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memcpy
 
 from phantomdb.core._ext.storage.cursors.cursor cimport compare_keys
-from phantomdb.core._ext.storage.keys cimport MAX_VALUE_BYTES
-from phantomdb.core._ext.storage.platform cimport get_u32, put_u32
-from phantomdb.core._ext.storage.status cimport NO_OFFSET, TOO_LARGE, fail, raise_status
+from phantomdb.core._ext.codec.keys cimport MAX_VALUE_BYTES
+from phantomdb.core._ext.support.platform cimport get_u32, put_u32
+from phantomdb.core._ext.support.status cimport NO_OFFSET, TOO_LARGE, fail, raise_status
 from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 
 cdef enum:

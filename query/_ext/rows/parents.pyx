@@ -5,9 +5,9 @@ from libc.stdint cimport uint64_t
 
 from phantomdb.core._ext.storage.cursors.cursor cimport VersionRef
 from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
-from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES
+from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE
-from phantomdb.core._ext.storage.status cimport raise_status
+from phantomdb.core._ext.support.status cimport raise_status
 from phantomdb.core._ext.storage.transactions.read_set cimport READ_EXISTS, READ_VALUE, read_set_flag_key
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.storage.transactions.write_set cimport write_set_get

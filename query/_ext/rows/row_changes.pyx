@@ -21,7 +21,7 @@ from functools import partial
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_PUT
 from phantomdb.core._ext.storage.cursors.cursor cimport VersionRef
 from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.storage.status cimport checked, raise_status
+from phantomdb.core._ext.support.status cimport checked, raise_status
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, is_pessimistic
 from phantomdb.core._ext.storage.transactions.write_set cimport write_set_get, write_set_mark
 from phantomdb.core._ext.codec.record cimport FIELD_VALUE, Record, record_get, record_open, value_append

@@ -13,9 +13,9 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES
+from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
 from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.codec.key_tuple cimport KeyCodec, key_append, key_append_null, key_read
 from phantomdb.core._ext.codec.record cimport (FIELD_MISSING, FIELD_NULL, Record, RecordCodec, ValueBytes, record_get,

@@ -24,8 +24,8 @@ from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE, PyTuple_New, PyTu
 from libc.stdint cimport int64_t, uint64_t
 
 from phantomdb.core._ext.storage.engine cimport Engine
-from phantomdb.core._ext.storage.platform cimport monotonic_ns
-from phantomdb.core._ext.storage.status cimport checked
+from phantomdb.core._ext.support.platform cimport monotonic_ns
+from phantomdb.core._ext.support.status cimport checked
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from ..values.row_expressions cimport EvaluationContext, RowExpression
 from .row_reader cimport is_current, items_of

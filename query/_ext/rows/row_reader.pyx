@@ -26,14 +26,14 @@ from phantomdb.core._ext.storage.cursors.cursor cimport VersionRef
 from phantomdb.core._ext.storage.engine cimport Engine
 from phantomdb.core._ext.storage.guard cimport guard_enter, guard_exit
 from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
-from phantomdb.core._ext.storage.keys cimport Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES, key_too_long
-from phantomdb.core._ext.storage.platform cimport load_ptr
+from phantomdb.core._ext.codec.keys cimport Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES, key_too_long
+from phantomdb.core._ext.support.platform cimport load_ptr
 from phantomdb.core._ext.storage.routed cimport routes_key, routing_of
 from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan, open_scan
-from phantomdb.core._ext.storage.status cimport BUSY, CORRUPTION, NO_OFFSET, checked, fail, raise_status
+from phantomdb.core._ext.support.status cimport BUSY, CORRUPTION, NO_OFFSET, checked, fail, raise_status
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, scan_within
 from phantomdb.core._ext.storage.value_log.values cimport ValuePointer, value_log_read
-from phantomdb.core._ext.storage.sharding cimport Sharding
+from phantomdb.core._ext.storage.shards cimport Sharding
 from phantomdb.core._ext.storage.tree.view cimport View, view_get, view_prefetch
 from phantomdb.core._ext.storage.transactions.write_set cimport write_set_get
 from ..values.field_path cimport FIELD_OTHER, FieldPath, path_find

@@ -12,10 +12,10 @@ from libc.string cimport memcpy
 
 from ..values.field_path import FieldMismatch
 
-from phantomdb.core._ext.storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
+from phantomdb.core._ext.codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
 from phantomdb.core._ext.storage.keyspace cimport KeySpace
 from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, checked, fail
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
 from phantomdb.core._ext.storage.transactions.speculation cimport is_speculative
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.storage.transactions.write_set cimport write_set_count

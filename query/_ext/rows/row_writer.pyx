@@ -24,8 +24,8 @@ from libc.string cimport memcmp, memcpy
 
 from phantomdb.core._ext.support.giving_up import GiveUp
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_PUT
-from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.status cimport checked
+from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
+from phantomdb.core._ext.support.status cimport checked
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, is_pessimistic
 from phantomdb.core._ext.storage.transactions.write_set cimport write_set_count, write_set_mark
 from phantomdb.core._ext.codec.record cimport ValueBytes, row_values, value_append

@@ -4,7 +4,7 @@ from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memcmp, memcpy, memset
 
 from phantomdb.core._ext.storage.cursors.cursor cimport compare_keys
-from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES
+from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_PUT
 from phantomdb.core._ext.codec.scalars cimport buffer_append, buffer_byte, buffer_free, buffer_init
 from .row_reader cimport ROWS_PREFIX, read_own

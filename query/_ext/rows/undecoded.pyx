@@ -10,7 +10,7 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t
 
-from phantomdb.core._ext.storage.status cimport checked
+from phantomdb.core._ext.support.status cimport checked
 from phantomdb.core._ext.codec.document cimport (Container, container_find, container_open, container_piece,
                                                  document_members)
 from phantomdb.core._ext.codec.numeric cimport Numeric, stored_numeric

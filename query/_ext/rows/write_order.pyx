@@ -16,10 +16,10 @@ from libc.stddef cimport size_t
 
 from phantomdb.core._ext.storage.cursors.cursor cimport VersionRef
 from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.sharding cimport TABLES_PREFIX, id_of
+from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
+from phantomdb.core._ext.storage.shards cimport TABLES_PREFIX, id_of
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE
-from phantomdb.core._ext.storage.status cimport checked
+from phantomdb.core._ext.support.status cimport checked
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.storage.transactions.write_set cimport (WriteSet, write_set_ends_before, write_set_get,
                                                                  write_set_mark)

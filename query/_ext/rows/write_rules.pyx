@@ -12,9 +12,9 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES
+from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
 from phantomdb.core._ext.storage.cursors.scan cimport Row
-from phantomdb.core._ext.storage.status cimport checked
+from phantomdb.core._ext.support.status cimport checked
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.codec.key_tuple cimport KeyCodec
 from phantomdb.core._ext.codec.record cimport FIELD_MISSING, Record, ValueBytes, record_get, record_open

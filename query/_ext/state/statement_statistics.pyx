@@ -9,7 +9,7 @@ cimport cython
 from cpython.pythread cimport PyThread_get_thread_ident
 from libc.math cimport INFINITY
 
-from phantomdb.core._ext.storage.platform cimport coarse_unix_ms, monotonic_ns
+from phantomdb.core._ext.support.platform cimport coarse_unix_ms, monotonic_ns
 
 from time import perf_counter
 

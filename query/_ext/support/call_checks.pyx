@@ -12,7 +12,7 @@ from cpython.pythread cimport PyThread_get_thread_ident
 from cpython.ref cimport PyObject
 from libc.stdint cimport uint64_t
 
-from phantomdb.core._ext.storage.platform cimport coarse_unix_ms, monotonic_ns
+from phantomdb.core._ext.support.platform cimport coarse_unix_ms, monotonic_ns
 
 import sys
 from contextvars import ContextVar

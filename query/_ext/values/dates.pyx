@@ -16,7 +16,7 @@ from libc.math cimport fabs, isinf, isnan, nearbyint, trunc
 from libc.stdint cimport int64_t
 from libc.stdlib cimport llabs
 
-from phantomdb.core._ext.storage.status cimport checked
+from phantomdb.core._ext.support.status cimport checked
 from phantomdb.core._ext.codec.numeric cimport int128, narrow
 from phantomdb.core._ext.codec.objects cimport scalar_append
 from phantomdb.core._ext.codec.scalars cimport (Buffer, Civil, DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, VALUE_INTERVAL,

@@ -10,9 +10,9 @@ from libc.stddef cimport size_t
 from libc.stdio cimport snprintf
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.storage.keys cimport Input, input_close, input_open
-from phantomdb.core._ext.storage.platform cimport get_u64
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
+from phantomdb.core._ext.codec.keys cimport Input, input_close, input_open
+from phantomdb.core._ext.support.platform cimport get_u64
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
 from phantomdb.core._ext.codec.document cimport (Container, DOCUMENT_KIND_MASK, MAX_DOCUMENT_DEPTH, container_open,
                                                  container_piece)
 from phantomdb.core._ext.codec.objects cimport float_parse

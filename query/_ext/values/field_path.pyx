@@ -11,8 +11,8 @@ from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 
-from phantomdb.core._ext.storage.platform cimport get_u64
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, fail
+from phantomdb.core._ext.support.platform cimport get_u64
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, fail
 from phantomdb.core._ext.codec.document cimport Container, container_find, container_open, container_piece
 from phantomdb.core._ext.codec.objects cimport text_utf8
 from phantomdb.core._ext.codec.record cimport FIELD_NULL, FIELD_VALUE

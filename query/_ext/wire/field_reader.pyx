@@ -12,7 +12,7 @@ from cpython.unicode cimport PyUnicode_DecodeUTF8
 from libc.stdint cimport int32_t, int64_t, uint8_t
 from libc.string cimport memchr, memcmp, memcpy
 
-from phantomdb.core._ext.storage.status cimport checked
+from phantomdb.core._ext.support.status cimport checked
 from ..text.json_parsing cimport text_to_document
 from phantomdb.core._ext.codec.document cimport container_finish, piece_end
 from phantomdb.core._ext.codec.record cimport value_append, value_to_python

@@ -20,7 +20,7 @@ from libc.stdint cimport int32_t, int64_t, uint8_t
 from libc.string cimport memchr, memcmp, memcpy, strlen
 
 from ..rows.arrow.writer cimport ArrowColumn
-from phantomdb.core._ext.storage.status cimport checked
+from phantomdb.core._ext.support.status cimport checked
 from ..text.json_text cimport put_stored_document
 from phantomdb.core._ext.codec.objects cimport scalar_append
 from phantomdb.core._ext.codec.record cimport ValueBytes

@@ -155,7 +155,7 @@ class TableReading:
     def _scans(self) -> Iterable[Scan | TransactionScan]:
         if not self._in_any_order:
             return [self.rows.space.scan(*self.range)]
-        from phantomdb.core._ext.sharding.own_data import rows_by_partition
+        from phantomdb.core._ext.storage.sharding.own_data import rows_by_partition
 
         core = self.rows.transaction.core
         self.rows.space.cover(*self.range)

@@ -82,7 +82,7 @@ class SharedTenants:
         return bool(space.own_writes(*id_range(self._ids.index), 1)) and self._may_have_deleted(core)
 
     def _may_have_deleted(self, core: TransactionCore) -> bool:
-        from phantomdb.core._ext.sharding.batches import SortedWrites, decode
+        from phantomdb.core._ext.storage.sharding.batches import SortedWrites, decode
 
         writes = SortedWrites(core, *[bytes([ROWS_PREFIX]) + bound for bound in self._layout.range()])
         first = decode(writes.take(SEARCHED_BYTES, True))

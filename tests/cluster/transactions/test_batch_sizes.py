@@ -12,7 +12,7 @@ from phantomdb.cluster._ext.commit_queues import Batch
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.tasks import Future, Tasks
 from phantomdb.cluster.transactions.local_commits import FEW, LocalCommits
-from phantomdb.core._ext.sharding.placer import SmallCommit
+from phantomdb.core._ext.storage.sharding.placer import SmallCommit
 
 
 class Batches(LocalCommits):

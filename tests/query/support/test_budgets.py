@@ -185,7 +185,7 @@ def test_loading_a_module_is_neither_counted_nor_interrupted(tmp_path: Path, mon
 @pytest.mark.parametrize("allocator", ["pymalloc", "malloc", "malloc_debug"])
 def test_objects_are_counted_whichever_allocator_python_was_started_with(allocator: str) -> None:
     program = """if True:
-        from phantomdb.core._ext.storage.budget import Budget, charged_to
+        from phantomdb.core._ext.support.budget import Budget, charged_to
         with charged_to(budget := Budget(1 << 30)):
             held = [bytes(100) for _ in range(100_000)], bytes(10_000_000)
         assert 20_000_000 < budget.used_bytes < 40_000_000, budget.used_bytes"""

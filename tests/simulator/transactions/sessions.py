@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.draining import QUICK_LOOK_S
-from phantomdb.core._ext.sharding.batches import decode, encode, encode_range
-from phantomdb.core._ext.sharding.leading import Checks
 from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.sharding.batches import decode, encode, encode_range
+from phantomdb.core._ext.storage.sharding.leading import Checks
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.messages import (
     HAS_INTENTS,

@@ -26,9 +26,9 @@ from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.tasks import Coro
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import logger
-from phantomdb.core._ext.sharding.batches import decode
-from phantomdb.core._ext.sharding.leading import LeadingEngine
-from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE
+from phantomdb.core._ext.storage.sharding.batches import decode
+from phantomdb.core._ext.storage.sharding.leading import LeadingEngine
+from phantomdb.core._ext.storage.sharding.state import TIMESTAMP_RANGE
 from phantomdb.core.errors import (
     CommitUnknown,
     GroupUnavailable,

@@ -9,7 +9,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from ..owned_bytes cimport OwnedBytes, key_after, owned_set
-from ..platform cimport mutex_t
+from ...support.platform cimport mutex_t
 
 cdef enum:
     MAX_GAPS = 16

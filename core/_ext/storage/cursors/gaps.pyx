@@ -6,7 +6,7 @@ from libc.string cimport memcpy
 
 from .cursor cimport bound_word, compare_keys
 from ..owned_bytes cimport OwnedBytes, owned_set
-from ..platform cimport load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, store_u32
+from ...support.platform cimport load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, store_u32
 
 
 cdef Gaps *gaps_new() noexcept nogil:

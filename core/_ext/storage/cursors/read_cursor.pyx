@@ -23,7 +23,7 @@ from .cursor cimport Cursor, RangeTombstone, bound_word, compare_keys, key_word
 from .gaps cimport dead_keys_add, dead_keys_end, dead_keys_free
 from .merge cimport is_merge_cursor, merge_set_bounds
 from ..owned_bytes cimport OwnedBytes, copy_bytes, key_after, owned_equals, owned_set
-from ..status cimport NO_MEMORY
+from ...support.status cimport NO_MEMORY
 from .tombstones cimport (WANTS_ALL, Fragment, TombstoneIndex, TombstoneSearch, fragment_ends_before, fragment_search,
                           fragment_starts_behind, tombstone_index_extend, tombstone_index_free, tombstone_search,
                           tombstones_find)

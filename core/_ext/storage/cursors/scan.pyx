@@ -20,13 +20,13 @@ from .cursor cimport Cursor, RangeTombstone
 from ..engine cimport Engine, is_inherited
 from .gaps cimport DeadKeys, gaps_add, gaps_new
 from ..guard cimport guard_enter, guard_exit
-from ..keys cimport Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, key_free
+from ...codec.keys cimport Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, key_free
 from .merge cimport merge_cursor
-from ..platform cimport load_ptr, load_u64
+from ...support.platform cimport load_ptr, load_u64
 from .read_cursor cimport ReadCursor, read_cursor_add_watermark, read_cursor_free, read_cursor_new, read_cursor_next
 from ..routed cimport pages_cursor, routes_range, routing_of
-from ..sharding cimport HASH_SLOT_COUNT
-from ..status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
+from ..shards cimport HASH_SLOT_COUNT
+from ...support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
 from ..transactions.speculation cimport is_speculative
 from ..value_log.values cimport ValuePointer, value_log_read
 from ..tree.view cimport View, view_release, view_retain, view_source_limit, view_sources

@@ -13,7 +13,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc, qsort, realloc
 from libc.string cimport memcpy
 
-from ..status cimport NO_MEMORY, NO_OFFSET, fail
+from ...support.status cimport NO_MEMORY, NO_OFFSET, fail
 from .cursor cimport RangeTombstone, compare_keys
 
 cdef enum:

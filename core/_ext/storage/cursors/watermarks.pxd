@@ -12,7 +12,7 @@ from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
 from .cursor cimport compare_keys
-from ..platform cimport load_u32, mutex_t, mutex_trylock, mutex_unlock, store_u32
+from ...support.platform cimport load_u32, mutex_t, mutex_trylock, mutex_unlock, store_u32
 
 cdef enum:
     MOST_WATERMARKS = 16

@@ -1,6 +1,6 @@
 """Calls from code without the GIL to Python objects that stand in for files.
 
-A bridged file system is an object with these methods (core/filesystems.py has two):
+A bridged file system is an object with these methods (core/storage/filesystems.py has two):
 
     fs.open(path: str, mode: int) -> file      fs.rename(source, target)   fs.link(source, target)
     fs.unlink(path)   fs.sync_dir(path)        fs.list_dir(path) -> list[str]   fs.make_dir(path)
@@ -18,8 +18,8 @@ from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from ..status cimport (CLOSED, CORRUPTION, EXISTS, FAILED, INVALID, IO_ERROR, LOCKED, NEWER_FORMAT, NO_MEMORY,
-                       NO_OFFSET, NO_SPACE, NOT_FOUND, TOO_LARGE, error_detail, fail, fail_errno)
+from ...support.status cimport (CLOSED, CORRUPTION, EXISTS, FAILED, INVALID, IO_ERROR, LOCKED, NEWER_FORMAT, NO_MEMORY,
+                                NO_OFFSET, NO_SPACE, NOT_FOUND, TOO_LARGE, error_detail, fail, fail_errno)
 
 cdef extern from "Python.h":
     int PyThreadState_SetAsyncExc(unsigned long thread_id, PyObject *error) noexcept

@@ -4,7 +4,7 @@
 #              |            C functions fs_*, file_* (below)      Python methods of FileSystem
 #        +-----+--------------------------+
 #   PosixFileSystem              BridgedFileSystem(object)
-#   (nogil, mmap'd log)          any Python object: MemoryFileSystem, FaultyFileSystem (core/filesystems.py)
+#   (nogil, mmap'd log)          any Python object: MemoryFileSystem, FaultyFileSystem (filesystems.py)
 from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 

@@ -20,8 +20,9 @@ from .bridge cimport (bridged_allocate, bridged_close, bridged_names, bridged_op
 from ..census cimport OPEN_FILE, count_birth, count_death
 from .folders cimport (HeldFolder, Member, Place, folder_call, folder_enter, folder_leave, folder_lock, folder_make,
                        folder_names, folders_forget, member_close, member_join, place_find)
-from ..status cimport BUSY, CLOSED, CORRUPTION, INVALID, LOCKED, NO_MEMORY, NO_OFFSET, fail, fail_errno, raise_status
-from ..system cimport file_system_type, read_cached, reserve_space, sync_all, sync_data
+from ...support.status cimport (BUSY, CLOSED, CORRUPTION, INVALID, LOCKED, NO_MEMORY, NO_OFFSET, fail, fail_errno,
+                                raise_status)
+from ...support.system cimport file_system_type, read_cached, reserve_space, sync_all, sync_data
 
 cdef extern from *:
     "static __thread int phantomdb_forbids_reads;"

@@ -22,8 +22,9 @@ from libc.string cimport memcpy, strncmp
 from posix.stat cimport fstat, struct_stat
 from posix.unistd cimport close, usleep
 
-from ..platform cimport add_u32, full_fence, load_u32, mutex_init, mutex_lock, mutex_t, mutex_unlock, store_u32, sub_u32
-from ..status cimport CLOSED, NO_OFFSET, OK, fail, fail_errno, raise_status
+from ...support.platform cimport (add_u32, full_fence, load_u32, mutex_init, mutex_lock, mutex_t, mutex_unlock,
+                                  store_u32, sub_u32)
+from ...support.status cimport CLOSED, NO_OFFSET, OK, fail, fail_errno, raise_status
 
 cdef extern from "fcntl.h" nogil:
     int c_fcntl "fcntl"(int descriptor, int command, ...) noexcept

@@ -22,8 +22,8 @@ from .writer cimport LOG_HEADER_BYTES, Log, log_begin_prepared, log_begin_syncin
 from .reader cimport HIGHEST_LSN, LogRecord, SegmentReader, log_reader_close, log_reader_open, log_reader_record
 from .segments cimport (LOG_PATH_BYTES, Segment, log_path, segment_free, segments_lock, segments_prepare,
                         segments_unlink, segments_unlock)
-from ..platform cimport mutex_lock, mutex_unlock, store_u32, store_u64
-from ..status cimport INVALID, NOT_FOUND, NO_MEMORY, NO_OFFSET, fail
+from ...support.platform cimport mutex_lock, mutex_unlock, store_u32, store_u64
+from ...support.status cimport INVALID, NOT_FOUND, NO_MEMORY, NO_OFFSET, fail
 
 cdef enum:
     ERASED_BYTES = 1 << 18           # at a time

@@ -22,8 +22,8 @@ from ..disk.files cimport OPEN_READ, FileSystem, FileSystemHandle, file_close, f
 from ..hashing cimport crc32c
 from .writer cimport LOG_HEADER_BYTES, LOG_RECORD_HEADER_BYTES
 from .segments cimport LOG_PATH_BYTES, log_path
-from ..platform cimport get_u32, get_u64, put_u32, put_u64
-from ..status cimport CORRUPTION, NEWER_FORMAT, NO_MEMORY, NO_OFFSET, NOT_FOUND, fail, raise_status
+from ...support.platform cimport get_u32, get_u64, put_u32, put_u64
+from ...support.status cimport CORRUPTION, NEWER_FORMAT, NO_MEMORY, NO_OFFSET, NOT_FOUND, fail, raise_status
 
 cdef extern from "string.h" nogil:
     char *strdup(const char *text) noexcept

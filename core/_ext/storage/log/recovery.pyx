@@ -34,7 +34,7 @@ from ..disk.files cimport FileSystemHandle
 from .writer cimport LOG_HEADER_BYTES, log_apply
 from .reader cimport (BEFORE_ALL, HIGHEST_LSN, NO_BOUND, LogRecord, SegmentReader, log_damaged, log_reader_close,
                       log_reader_open, log_reader_record, log_reader_search)
-from ..status cimport IO_ERROR, NO_MEMORY, NO_OFFSET, fail, fail_errno
+from ...support.status cimport IO_ERROR, NO_MEMORY, NO_OFFSET, fail, fail_errno
 
 
 cdef int log_list(FileSystemHandle *fs, const char *directory, uint64_t **numbers, size_t *count) noexcept nogil:

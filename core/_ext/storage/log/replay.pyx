@@ -13,11 +13,11 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from ..batch cimport Operation, operation_get
 from ..sstable.block cimport KIND_POINTER
 from ..engine cimport DURABILITY_COMMIT, Engine
-from ..keys cimport MAX_VALUE_BYTES
+from ...codec.keys cimport MAX_VALUE_BYTES
 from .writer cimport log_current_segment, log_open
 from ..memtable.memtable cimport Memtable
-from ..platform cimport get_u64, mutex_lock, mutex_unlock, store_u32
-from ..status cimport CORRUPTION, NOT_FOUND, NO_MEMORY, NO_OFFSET, error_detail, fail, raise_status
+from ...support.platform cimport get_u64, mutex_lock, mutex_unlock, store_u32
+from ...support.status cimport CORRUPTION, NOT_FOUND, NO_MEMORY, NO_OFFSET, error_detail, fail, raise_status
 from ..value_log.values cimport ValuePointer, value_log_adopt, value_log_read, value_log_sync
 
 

@@ -13,7 +13,7 @@ from .reader cimport (BEFORE_ALL, HIGHEST_LSN, NO_BOUND, LogCursor, LogRecord, S
                       log_cursor_next, log_cursor_open, log_reader_close, log_reader_open, log_reader_record,
                       log_reader_search, log_record_bytes)
 from .recovery cimport Recovery, log_list, log_recover, log_recovery_free
-from ..status cimport FAILED, NO_OFFSET, fail, raise_status
+from ...support.status cimport FAILED, NO_OFFSET, fail, raise_status
 
 
 cdef int _apply(void *context, uint64_t segment, uint64_t lsn, uint64_t commit_ts, const char *payload,

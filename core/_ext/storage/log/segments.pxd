@@ -3,7 +3,7 @@ from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
 from ..disk.files cimport FileHandle, FileSystemHandle
-from ..platform cimport mutex_t
+from ...support.platform cimport mutex_t
 
 cdef enum:
     LOG_PATH_BYTES = 4096            # room for a path, including its terminator

@@ -17,7 +17,7 @@ from libc.stddef cimport size_t
 
 from ..disk.files cimport FileSystemHandle
 from .segments cimport Segment, SegmentPool
-from ..platform cimport condition_t, mutex_t
+from ...support.platform cimport condition_t, mutex_t
 
 cdef enum:
     LOG_HEADER_BYTES = 64

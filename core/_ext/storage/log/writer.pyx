@@ -46,10 +46,11 @@ from .reader cimport SegmentHeader, log_header_put, log_record_bytes, log_seed
 from .recovery cimport RecoveredSegment, Recovery, log_list, log_recover, log_recovery_free
 from .segments cimport (LOG_PATH_BYTES, Segment, log_path, segment_free, segment_grain, segments_free, segments_init,
                         segments_lock, segments_prepare, segments_recycle, segments_unlink, segments_unlock)
-from ..platform cimport (condition_broadcast, condition_destroy, condition_init, condition_wait, load_u32, load_u64,
-                         monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_unlock, prefetch, put_u32, put_u64,
-                         store_u32, store_u64)
-from ..status cimport FAILED, FEED_LOST, INVALID, NOT_FOUND, NO_MEMORY, NO_OFFSET, TOO_LARGE, error_detail, fail
+from ...support.platform cimport (condition_broadcast, condition_destroy, condition_init, condition_wait, load_u32,
+                                  load_u64, monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_unlock, prefetch,
+                                  put_u32, put_u64, store_u32, store_u64)
+from ...support.status cimport (FAILED, FEED_LOST, INVALID, NOT_FOUND, NO_MEMORY, NO_OFFSET, TOO_LARGE, error_detail,
+                                fail)
 
 cdef enum:
     MAX_PAYLOAD_BYTES = 0xFFFFFF00

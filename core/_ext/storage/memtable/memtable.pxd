@@ -16,7 +16,7 @@ from libc.stddef cimport size_t
 
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef
 from ..cursors.tombstones cimport TombstoneIndex, TombstoneSearch
-from ..platform cimport mutex_t
+from ...support.platform cimport mutex_t
 
 cdef enum:
     MEMTABLE_MAX_HEIGHT = 12

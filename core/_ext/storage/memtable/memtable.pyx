@@ -43,9 +43,10 @@ from .node cimport (HEIGHT_BITS, LINKS_BYTES, MAX_NODE_KEY_BYTES, Node, Version,
                     version_visible)
 from .slots cimport LINE_BYTES, slot_of, tag_of
 from .sort cimport sort_nodes
-from ..platform cimport (add_u32, load_ptr, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
-                         prefetch, relaxed_u32, relaxed_u64, set_relaxed_u32, store_ptr, store_u32, store_u64, sub_u32)
-from ..status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
+from ...support.platform cimport (add_u32, load_ptr, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock,
+                                  mutex_unlock, prefetch, relaxed_u32, relaxed_u64, set_relaxed_u32, store_ptr,
+                                  store_u32, store_u64, sub_u32)
+from ...support.status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 
 cdef enum:
     SLOT_RATIO_BYTES = 128           # bytes of arena per hash slot

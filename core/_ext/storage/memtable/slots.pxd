@@ -1,7 +1,7 @@
 # The slots of a memtable's hash table, and how a read of several keys prefetches what they lead to.
 from libc.stdint cimport uint32_t, uint64_t
 
-from ..platform cimport load_u64, prefetch, relaxed_u32
+from ...support.platform cimport load_u64, prefetch, relaxed_u32
 from .memtable cimport Memtable
 from .node cimport Node, node_at, version_at
 

@@ -12,7 +12,7 @@ from libc.string cimport memcpy
 from ..sstable.block cimport common_prefix
 from ..cursors.cursor cimport key_word
 from .node cimport Node, node_at, node_key, node_key_size
-from ..platform cimport prefetch
+from ...support.platform cimport prefetch
 
 cdef enum:
     WORD_BYTES = 7

@@ -10,8 +10,8 @@ from ..disk.files cimport FileSystem
 from ..log.writer cimport (Log, log_append, log_bytes, log_close, log_current_segment, log_durable_lsn, log_end_lsn,
                            log_open, log_oldest_segment, log_pin, log_prepare, log_release, log_unpin, log_wait_durable)
 from ..log.cut cimport log_cut
-from ..platform cimport mutex_destroy, mutex_init, mutex_lock, mutex_t, mutex_unlock
-from ..status cimport CLOSED, NO_MEMORY, NO_OFFSET, fail, raise_status
+from ...support.platform cimport mutex_destroy, mutex_init, mutex_lock, mutex_t, mutex_unlock
+from ...support.status cimport CLOSED, NO_MEMORY, NO_OFFSET, fail, raise_status
 
 
 cdef int _collect(void *context, uint64_t segment, uint64_t lsn, uint64_t commit_ts, const char *payload,

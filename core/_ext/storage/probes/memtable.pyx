@@ -11,8 +11,8 @@ from libc.string cimport memcmp, memset
 from ..cursors.cursor cimport Cursor, VersionRef, bswap64, compare_keys, compare_positions
 from ..hashing cimport key_hash
 from ..memtable.memtable cimport Memtable, MemtableHandle, memtable_cursor, memtable_get, memtable_insert
-from ..platform cimport put_u64
-from ..status cimport CORRUPTION, OK, fail, raise_status
+from ...support.platform cimport put_u64
+from ...support.status cimport CORRUPTION, OK, fail, raise_status
 
 
 cdef enum:

@@ -6,7 +6,7 @@ from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
 from ..disk.files cimport FileSystem
-from ..status cimport CLOSED, NO_OFFSET, OK, fail, raise_status
+from ...support.status cimport CLOSED, NO_OFFSET, OK, fail, raise_status
 from ..value_log.values cimport (VALUE_POINTER_BYTES, ValueLog, ValuePointer, value_log_append, value_log_close,
                                  value_log_new, value_log_open_count, value_log_read, value_log_remove, value_log_roll,
                                  value_log_sync)

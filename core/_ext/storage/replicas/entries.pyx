@@ -16,9 +16,9 @@ from ..cursors.cursor cimport VersionRef
 from ..engine cimport Engine
 from ..guard cimport guard_enter, guard_exit
 from ..hashing cimport key_hash, prefix_of_hash
-from ..keys cimport MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES
-from ..platform cimport get_u64, load_ptr, put_u64
-from ..status cimport CORRUPTION, NOT_FOUND
+from ...codec.keys cimport MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES
+from ...support.platform cimport get_u64, load_ptr, put_u64
+from ...support.status cimport CORRUPTION, NOT_FOUND
 from ..sstable.format cimport Buffer, buffer_reserve
 from ..value_log.values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read
 from ..tree.view cimport View, view_get

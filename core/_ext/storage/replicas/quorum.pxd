@@ -2,7 +2,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 
 from ..log.writer cimport Log
-from ..platform cimport condition_t, mutex_t
+from ...support.platform cimport condition_t, mutex_t
 
 cdef enum:
     OPEN = 1                         # the outcome of a commit that still waits

@@ -11,9 +11,9 @@ from libc.stdlib cimport calloc, free
 from posix.unistd cimport write
 
 from ..log.writer cimport Log, log_wait_durable
-from ..platform cimport (add_u32, condition_destroy, condition_init, condition_signal, condition_wait_ms, monotonic_ns,
-                         mutex_destroy, mutex_init, mutex_lock, mutex_unlock)
-from ..status cimport COMMIT_UNKNOWN, NO_OFFSET, fail
+from ...support.platform cimport (add_u32, condition_destroy, condition_init, condition_signal, condition_wait_ms,
+                                  monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_unlock)
+from ...support.status cimport COMMIT_UNKNOWN, NO_OFFSET, fail
 
 
 cdef Quorum *quorum_new(uint64_t timeout_ms) noexcept nogil:

@@ -20,9 +20,9 @@ from ..log.cut cimport log_cut
 from ..log.reader cimport LogCursor, log_cursor_close, log_cursor_next, log_cursor_open, log_record_bytes
 from ..log.segments cimport segment_grain, segments_lock, segments_prepare, segments_unlock
 from ..memtable.memtable cimport memtable_entry_bytes
-from ..platform cimport get_u64, load_u32, load_u64, mutex_lock, mutex_unlock, put_u64, sleep_us, store_u32
+from ...support.platform cimport get_u64, load_u32, load_u64, mutex_lock, mutex_unlock, put_u64, sleep_us, store_u32
 from .quorum cimport quorum_resolve, quorum_waiting
-from ..status cimport CLOSED, FAILED, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail
+from ...support.status cimport CLOSED, FAILED, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail
 from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
 from .take_back cimport take_back
 from ..tree.view cimport Partition

@@ -25,12 +25,12 @@ from ..guard cimport guard_enter, guard_exit
 from ..keyspace cimport Payload, payload_add
 from ..log.writer cimport log_current_segment, log_durable_lsn, log_end_lsn, log_oldest_segment
 from ..log.reader cimport LogCursor, log_cursor_close
-from ..platform cimport (add_u32, condition_broadcast, condition_wait_ms, full_fence, load_u32, load_u64,
-                         monotonic_ns, mutex_lock, mutex_unlock, sleep_us, store_u32, store_u64, sub_u32)
+from ...support.platform cimport (add_u32, condition_broadcast, condition_wait_ms, full_fence, load_u32, load_u64,
+                                  monotonic_ns, mutex_lock, mutex_unlock, sleep_us, store_u32, store_u64, sub_u32)
 from .quorum cimport OPEN, quorum_new, quorum_resolve
 from .replica_log cimport (replica_append, replica_append_mark, replica_check, replica_cut, replica_enter,
                            replica_find, replica_is_behind, replica_last, replica_next, replica_sync)
-from ..status cimport BUSY, COMMIT_UNKNOWN, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail, raise_status
+from ...support.status cimport BUSY, COMMIT_UNKNOWN, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail, raise_status
 from ..sstable.format cimport Buffer, buffer_free
 from ..value_log.values cimport value_log_sync
 

@@ -13,10 +13,11 @@ from posix.fcntl cimport fcntl
 from posix.unistd cimport close, write
 
 from ..engine cimport Engine
-from ..platform cimport (condition_destroy, condition_init, condition_signal, condition_t, condition_wait, load_u64,
-                         monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_t, mutex_unlock, store_u64)
+from ...support.platform cimport (condition_destroy, condition_init, condition_signal, condition_t, condition_wait,
+                                  load_u64, monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_t, mutex_unlock,
+                                  store_u64)
 from .replica_log cimport replica_sync
-from ..status cimport raise_status
+from ...support.status cimport raise_status
 
 cdef extern from "<fcntl.h>":
     int F_DUPFD_CLOEXEC

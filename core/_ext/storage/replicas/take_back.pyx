@@ -19,7 +19,7 @@ from ..memtable.memtable cimport (Memtable, memtable_add_tombstone, memtable_get
                                   memtable_order, memtable_release)
 from ..memtable.node cimport (Node, Version, node_at, node_key, node_key_size, version_above, version_at, version_kind,
                               version_oldest)
-from ..status cimport NO_MEMORY, NO_OFFSET, fail
+from ...support.status cimport NO_MEMORY, NO_OFFSET, fail
 from ..tree.view cimport View, view_release, view_with_memtable
 
 cdef enum:

@@ -22,8 +22,8 @@ from libc.stdlib cimport calloc, free, malloc, realloc
 from libc.string cimport memcmp, memcpy, memset
 
 from ..cursors.cursor cimport compare_keys
-from ..platform cimport put_u64
-from ..status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
+from ...support.platform cimport put_u64
+from ...support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 
 
 # ---- search

@@ -8,7 +8,7 @@ from libc.stddef cimport size_t
 
 from .frames cimport Frame, FramePool
 from ..guard cimport Guard
-from ..platform cimport mutex_t
+from ...support.platform cimport mutex_t
 
 cdef struct Cache:
     mutex_t mutex                    # guards ring, hand, used, and every store to a slot

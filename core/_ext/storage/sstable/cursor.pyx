@@ -30,8 +30,8 @@ from ..disk.files cimport file_pread_exact
 from .frames cimport Frame, frame_release, frame_retain, frame_touch
 from ..guard cimport guard_enter, guard_exit
 from ..owned_bytes cimport OwnedBytes, key_after, owned_equals, owned_set
-from ..platform cimport get_u32, get_u64, load_ptr, prefetch
-from ..status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, OK, fail, raise_status
+from ...support.platform cimport get_u32, get_u64, load_ptr, prefetch
+from ...support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, OK, fail, raise_status
 from .table cimport (Table, TableHandle, TableReader, count_block_read, table_open_reader, table_release, table_retain)
 from .format cimport INDEX_KEY_BYTES, Buffer, buffer_free, buffer_reserve
 from .reader cimport reader_read_block, reader_release, reader_unpack_block

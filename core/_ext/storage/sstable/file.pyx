@@ -20,8 +20,8 @@ from ..cursors.cursor cimport RangeTombstone, compare_keys
 from ..disk.files cimport FileSystem
 from .frames cimport Frame, frame_release
 from ..hashing cimport key_hash
-from ..platform cimport get_u32
-from ..status cimport CORRUPTION, NO_MEMORY, OK, fail, raise_status
+from ...support.platform cimport get_u32
+from ...support.status cimport CORRUPTION, NO_MEMORY, OK, fail, raise_status
 from .table cimport TableReader
 from .format cimport (BUCKET_SLOTS, INDEX_KEY_BYTES, Buffer, buffer_append, buffer_free, buffer_set, fingerprint_of,
                       home_bucket)

@@ -16,8 +16,8 @@ from posix.mman cimport munmap
 
 from ..census cimport FRAME, count_birth, count_death
 from ..huge_pages cimport map_aligned_page
-from ..platform cimport HUGE_PAGE_BYTES, add_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock, sub_u32
-from ..system cimport advise_huge_pages
+from ...support.platform cimport HUGE_PAGE_BYTES, add_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock, sub_u32
+from ...support.system cimport advise_huge_pages
 
 cdef extern from *:
     """

@@ -5,7 +5,7 @@ from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy
 
 from ..cursors.cursor cimport Cursor, compare_keys
-from ..status cimport checked
+from ...support.status cimport checked
 from ..value_log.values cimport ValuePointer
 from .block cimport KIND_DELETE, KIND_POINTER
 from .cursor cimport own_table_cursor

@@ -12,7 +12,7 @@ from libc.string cimport memcpy
 from .block cimport block_decode, block_entries
 from .compression cimport lz4_decompress
 from ..hashing cimport crc32c
-from ..platform cimport get_u32
+from ...support.platform cimport get_u32
 from .format cimport MAX_STORED_RAW_BYTES, STORED_LZ4, STORED_PLAIN, STORED_TRAILER_BYTES
 
 cdef enum:

@@ -20,7 +20,7 @@ from ..cursors.cursor cimport RangeTombstone, VersionRef
 from ..disk.files cimport FileHandle, FileSystemHandle
 from .frames cimport Frame
 from ..guard cimport Guard
-from ..platform cimport add_u64, mutex_t
+from ...support.platform cimport add_u64, mutex_t
 from .format cimport TableFooter
 
 cdef struct TableReader:

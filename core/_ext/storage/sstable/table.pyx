@@ -34,9 +34,9 @@ from ..disk.files cimport FileSystem, FileSystemHandle, fs_unlink
 from .frames cimport Frame, frame_release, frame_touch
 from ..guard cimport Guard, guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
 from ..hashing cimport key_hash
-from ..platform cimport (add_u32, load_ptr, lowest_bit, match16_u32, mutex_destroy, mutex_init, mutex_lock,
-                         mutex_unlock, prefetch, relaxed_u32, relaxed_u64, set_relaxed_u32, store_ptr, sub_u32)
-from ..status cimport BUSY, CORRUPTION, NO_MEMORY, NO_OFFSET, OK, fail, raise_status
+from ...support.platform cimport (add_u32, load_ptr, lowest_bit, match16_u32, mutex_destroy, mutex_init, mutex_lock,
+                                  mutex_unlock, prefetch, relaxed_u32, relaxed_u64, set_relaxed_u32, store_ptr, sub_u32)
+from ...support.status cimport BUSY, CORRUPTION, NO_MEMORY, NO_OFFSET, OK, fail, raise_status
 from .format cimport BUCKET_SLOTS, fingerprint_of, home_bucket
 from .reader cimport (reader_load_tombstones, reader_open, reader_read_block, reader_release, reader_retain,
                       tombstones_free)

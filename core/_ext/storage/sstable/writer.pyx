@@ -32,8 +32,8 @@ from .compression cimport lz4_compress
 from ..cursors.cursor cimport RangeTombstone, compare_keys
 from ..disk.files cimport OPEN_CREATE, FileSystem, FileSystemHandle, file_close, file_pwrite, file_sync, fs_open
 from ..hashing cimport crc32c, key_hash
-from ..platform cimport lowest_bit, match16_u32, prefetch, put_u16, put_u32
-from ..status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
+from ...support.platform cimport lowest_bit, match16_u32, prefetch, put_u16, put_u32
+from ...support.status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 from .format cimport (BUCKET_SLOTS, FULL_LOCATOR_BITS, INDEX_KEY_BYTES, INDEX_PARTITION_BYTES, KEYS_PER_BUCKET,
                       MAX_LOCATOR_BITS, MAX_STORED_RAW_BYTES, PROPERTY_DELETE_COUNT, PROPERTY_ENTRY_COUNT,
                       PROPERTY_KEY_COUNT, PROPERTY_LARGEST, PROPERTY_MAX_TS, PROPERTY_MIN_TS, PROPERTY_RAW_BYTES,

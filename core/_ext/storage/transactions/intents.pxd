@@ -19,7 +19,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..platform cimport mutex_t
+from ...support.platform cimport mutex_t
 from .read_set cimport ReadSet
 from .runs cimport RunFolder
 
@@ -39,7 +39,7 @@ cdef struct Intents:                  # of one transaction
     uint64_t written_areas           # a bit for each table or index in `exclusive`; several share one
     bint locks_reads                 # `shared` has all its reads, and `referenced` is empty
     bint only_locks                  # it is optimistic: its commit is validated
-    # Of a transaction in several groups, which may be decided elsewhere at any moment (core/_ext/sharding/):
+    # Of a transaction in several groups, which may be decided elsewhere at any moment (core/_ext/storage/sharding/):
     bint is_committing               # nobody who has read what it writes may commit now
     bint is_optimistic               # it was prepared without waiting for the intents on what it has read
     uint64_t prepared_ts             # readers from here on wait for its writes; 0: none do

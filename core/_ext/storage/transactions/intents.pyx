@@ -12,13 +12,13 @@ from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
 from ..cursors.cursor cimport compare_keys
 from ..hashing cimport key_hash
 from ..interpreter cimport PyThreadState, release_gil, restore_gil
-from ..platform cimport mutex_lock, mutex_trylock, mutex_unlock
+from ...support.platform cimport mutex_lock, mutex_trylock, mutex_unlock
 from .read_set cimport (READ_EXISTS, ReadKey, read_set_add_key, read_set_begin_range, read_set_find, read_set_flag_key,
                         read_set_free, read_set_has_key, read_set_has_range, read_set_key, read_set_key_count,
                         read_set_new, read_set_range, read_set_range_count)
 from .spilled_keys cimport (Spill, spill_begin, spill_free, spill_install, spill_is_due, spill_write, spilled_free,
                             spilled_has_key, spilled_has_key_in)
-from ..status cimport CONFLICT, INVALID, NO_OFFSET, error_detail, fail
+from ...support.status cimport CONFLICT, INVALID, NO_OFFSET, error_detail, fail
 
 cdef size_t NO_LIMIT = <size_t> 1 << 40  # intents stem from reads and writes, which have their own limits
 

@@ -3,7 +3,7 @@ from libc.stdint cimport uint8_t
 
 from ..batch cimport Operation, operation_get
 from ..engine cimport Engine
-from ..status cimport raise_status
+from ...support.status cimport raise_status
 from .transaction cimport TransactionCore
 from .write_set cimport write_set_add
 

@@ -19,7 +19,7 @@ from libc.string cimport memcpy
 from ..census cimport OWN_ROWS, count_birth, count_death
 from ..cursors.cursor cimport Cursor, compare_keys
 from ..owned_bytes cimport OwnedBytes, owned_equals, owned_set
-from ..status cimport NO_MEMORY, NO_OFFSET, fail
+from ...support.status cimport NO_MEMORY, NO_OFFSET, fail
 from .write_set cimport Undone, WriteSet, undone_interval, write_set_count, write_set_cursor, write_set_may_have
 
 cdef struct OwnRows:

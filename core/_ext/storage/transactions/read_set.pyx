@@ -23,12 +23,12 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp, memcpy, memset
 
-from ..budget cimport counted_free, counted_realloc
+from ...support.budget cimport counted_free, counted_realloc
 from ..census cimport READ_SET, count_birth, count_death
 from ..cursors.cursor cimport compare_keys
 from ..hashing cimport key_hash, prefix_of_hash
 from ..owned_bytes cimport OwnedBytes, key_after, owned_set
-from ..status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
+from ...support.status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 
 cdef enum:
     AREA_BYTES = 5                   # the prefix that all keys of one table or index share: keyspace and id

@@ -13,10 +13,10 @@ from .intents cimport (FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_SHARE, FOR_UPDATE, 
 from ..cursors.cursor cimport compare_keys
 from ..engine cimport Engine, Validation
 from ..hashing cimport key_hash
-from ..platform cimport load_u64, mutex_lock, mutex_trylock, mutex_unlock
+from ...support.platform cimport load_u64, mutex_lock, mutex_trylock, mutex_unlock
 from .read_set cimport ReadKey, ReadRange, ReadSet, read_set_begin_range, read_set_find, read_set_range
 from .spilled_keys cimport spilled_count, spilled_cut
-from ..status cimport CONFLICT, NO_OFFSET, error_detail, raise_status
+from ...support.status cimport CONFLICT, NO_OFFSET, error_detail, raise_status
 from .transaction cimport TransactionCore, is_holding, is_pessimistic
 from .write_set cimport write_set_count, write_set_mark
 

@@ -17,8 +17,8 @@ from ..guard cimport guard_enter, guard_exit
 from ..hashing cimport key_hash
 from ..cursors.merge cimport merge_cursor
 from ..owned_bytes cimport owned_set
-from ..platform cimport add_u64, monotonic_ns
-from ..status cimport NO_MEMORY, NO_OFFSET, OK, fail
+from ...support.platform cimport add_u64, monotonic_ns
+from ...support.status cimport NO_MEMORY, NO_OFFSET, OK, fail
 from ..sstable.table cimport Table, table_get, table_new, table_release
 from ..sstable.cursor cimport own_table_cursor
 from ..sstable.writer cimport (TableOptions, TableSummary, SstWriter, sst_writer_add, sst_writer_finish,

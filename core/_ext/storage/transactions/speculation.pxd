@@ -2,8 +2,8 @@
 from libc.stdint cimport uint64_t
 
 from ..engine cimport Engine
-from ..platform cimport load_u64
-from ..sharding cimport Sharding
+from ...support.platform cimport load_u64
+from ..shards cimport Sharding
 
 # Such commits may still be lost, so nothing that outlasts the reader may be derived from the snapshot.
 cdef inline bint is_speculative(Engine engine, uint64_t snapshot) noexcept nogil:

@@ -14,8 +14,8 @@ from phantomdb.core.errors import CommitUnknown, NotLeader
 
 from ..engine cimport DURABILITY_COMMIT, Engine
 from ..keyspace cimport read_key
-from ..platform cimport load_u32, load_u64, mutex_lock, mutex_unlock
-from ..status cimport FAILED, NO_OFFSET, fail, raise_status
+from ...support.platform cimport load_u32, load_u64, mutex_lock, mutex_unlock
+from ...support.status cimport FAILED, NO_OFFSET, fail, raise_status
 from .transaction cimport TRANSACTION_COMMITTED, TransactionCore
 
 from .open_commits import log_commit

@@ -12,9 +12,9 @@ from ..sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef
 from ..engine cimport Engine, Validation
 from ..hashing cimport key_hash, prefix_of_hash
-from ..keys cimport PREFIX_BYTES
-from ..sharding cimport TABLES_PREFIX
-from ..status cimport CONFLICT, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail
+from ...codec.keys cimport PREFIX_BYTES
+from ..shards cimport TABLES_PREFIX
+from ...support.status cimport CONFLICT, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail
 from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
 from .read_set cimport (READ_VALUE, READ_WRITTEN, ReadKey, ReadSet, read_set_add_key, read_set_filter, read_set_free,
                         read_set_new)

@@ -12,11 +12,11 @@ from ..cursors.cursor cimport Cursor, VersionRef, compare_keys
 from ..guard cimport guard_enter, guard_exit
 from ..memtable.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_cursor, memtable_entry_bytes,
                                   memtable_insert, memtable_new, memtable_release)
-from ..platform cimport add_u64
+from ...support.platform cimport add_u64
 from ..sstable.block cimport KIND_PUT
 from ..sstable.cursor cimport tables_cursor
 from ..sstable.table cimport Table, table_get, table_retain
-from ..status cimport NO_MEMORY, NO_OFFSET, fail
+from ...support.status cimport NO_MEMORY, NO_OFFSET, fail
 from .read_set cimport ReadKey, ReadSet, read_set_filter
 from .runs cimport Run, RunFolder, Runs, runs_add, runs_free, runs_join, runs_rollback
 

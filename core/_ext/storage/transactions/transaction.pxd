@@ -5,7 +5,7 @@ from libc.stddef cimport size_t
 
 from .intents cimport Intents
 from ..engine cimport Engine, Validation
-from ..keys cimport Key
+from ...codec.keys cimport Key
 from .read_set cimport ReadSet
 from ..cursors.scan cimport Scan
 from .write_set cimport WriteSet

@@ -34,17 +34,18 @@ from ..engine cimport DURABILITY_COMMIT, Engine, Validation, is_inherited
 from ..cursors.gaps cimport gaps_clear
 from ..full_disk cimport growth_of_batch
 from ..hashing cimport key_hash, prefix_of_hash
-from ..keys cimport Key, PREFIX_BYTES, bound_build, key_build, key_free
+from ...codec.keys cimport Key, PREFIX_BYTES, bound_build, key_build, key_free
 from ..keyspace cimport Payload, load_value, payload_add, read_key
 from ..limits cimport MAX_READ_BYTES, MAX_READ_KEYS
 from .own_rows cimport copy_tombstones, own_rows_cursor
-from ..platform cimport load_u64, sub_u32
+from ...support.platform cimport load_u64, sub_u32
 from .read_set cimport (READ_WRITTEN, read_set_add_key, read_set_begin_range, read_set_clear, read_set_extend_range,
                         read_set_free, read_set_key_count, read_set_lower_range, read_set_new, read_set_range_count)
 from ..routed cimport routes_commit, routing_of
 from ..cursors.scan cimport Scan, open_scan
 from .spilled cimport check_locked, drop_written_reads, restore_written_reads, validate_and_lock_spilled
-from ..status cimport BUSY, CLOSED, CONFLICT, NO_OFFSET, NO_SPACE, TOO_LARGE, checked, error_detail, raise_status
+from ...support.status cimport (BUSY, CLOSED, CONFLICT, NO_OFFSET, NO_SPACE, TOO_LARGE, checked, error_detail,
+                                raise_status)
 from .write_set cimport (write_set_add, write_set_clear, write_set_count, write_set_free, write_set_get,
                          write_set_is_spilled, write_set_mark, write_set_new, write_set_payload, write_set_rollback,
                          write_set_tombstones)

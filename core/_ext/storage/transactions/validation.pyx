@@ -13,8 +13,8 @@ from ..cursors.gaps cimport gaps_find
 from ..hashing cimport key_hash
 from ..owned_bytes cimport OwnedBytes
 from .read_set cimport READ_EXISTS, read_set_key, read_set_key_count, read_set_range, read_set_range_count
-from ..sharding cimport AREA_BYTES, RULES_PREFIX, TABLES_PREFIX, Sharding, may_be_sharded, may_reach_groups
-from ..status cimport CONFLICT, NO_OFFSET, fail
+from ..shards cimport AREA_BYTES, RULES_PREFIX, TABLES_PREFIX, Sharding, may_be_sharded, may_reach_groups
+from ...support.status cimport CONFLICT, NO_OFFSET, fail
 from ..tree.view cimport view_changed_key, view_changed_range, view_get
 
 

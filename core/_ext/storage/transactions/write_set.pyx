@@ -27,7 +27,7 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free, realloc
 from libc.string cimport memcmp, memset
 
-from ..budget cimport counted_free, counted_realloc
+from ...support.budget cimport counted_free, counted_realloc
 from ..batch cimport Operation, operation_get, operation_put, operation_size, varint_size
 from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from ..census cimport WRITE_SET, count_birth, count_death
@@ -38,9 +38,10 @@ from ..interpreter cimport PyThreadState, release_gil, restore_gil
 from ..memtable.memtable cimport (memtable_add_tombstone, memtable_cursor, memtable_find_tombstones, memtable_get,
                                   memtable_insert, memtable_new, memtable_release)
 from ..cursors.tombstones cimport TombstoneSearch, fragment_search
-from ..platform cimport add_u64, load_u64, sub_u64
+from ...support.platform cimport add_u64, load_u64, sub_u64
 from .runs cimport RunFolder, Runs, runs_add, runs_cursor, runs_free, runs_get, runs_join, runs_rollback
-from ..status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, WRITE_SET_FULL, fail, raise_status
+from ...support.status cimport (CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, WRITE_SET_FULL, fail,
+                                raise_status)
 
 cdef uint64_t LAST_SEQUENCE = <uint64_t> 0xFFFFFFFFFFFFFFFF
 cdef size_t MAX_REUSED_BYTES = 65536                         # by write_set_clear

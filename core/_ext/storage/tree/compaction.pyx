@@ -32,11 +32,11 @@ from ..disk.files cimport FileSystem, FileSystemHandle, fs_sync_dir, fs_unlink
 from ..memtable.memtable cimport MemtableHandle, memtable_cursor
 from ..cursors.merge cimport merge_cursor
 from ..owned_bytes cimport OwnedBytes, key_after, owned_equals, owned_set
-from ..platform cimport (load_ptr, load_u32, monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
-                         sleep_us, store_u32)
+from ...support.platform cimport (load_ptr, load_u32, monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
+                                  sleep_us, store_u32)
 from .retention cimport Retention
 from .retention import joined_tombstones
-from ..status cimport CORRUPTION, FAILED, INVALID, NO_MEMORY, NO_OFFSET, fail, raise_status
+from ...support.status cimport CORRUPTION, FAILED, INVALID, NO_MEMORY, NO_OFFSET, fail, raise_status
 from ..sstable.table cimport Table, TableHandle
 from ..sstable.cursor cimport tables_cursor
 from ..sstable.writer cimport (TableOptions, TableSummary, SstWriter, summary_dict, sst_writer_add,

@@ -16,8 +16,8 @@ from ..sstable.cache cimport cache_drop
 from ..cursors.cursor cimport Cursor
 from ..sstable.frames cimport Frame, frame_release, frame_retain
 from ..guard cimport guard_enter, guard_exit
-from ..platform cimport load_ptr
-from ..status cimport OK
+from ...support.platform cimport load_ptr
+from ...support.status cimport OK
 from ..sstable.table cimport Table, TableHandle, TableReader
 from ..sstable.cursor cimport tables_cursor
 from ..sstable.format cimport Buffer, buffer_free, buffer_reserve

@@ -21,10 +21,10 @@ from ..engine cimport Engine
 from ..disk.files cimport fs_unlink
 from ..full_disk cimport growth_of, refuse_growth
 from ..hashing cimport key_hash, prefix_of_hash
-from ..keys cimport Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, input_close, input_open, key_build, key_free
+from ...codec.keys cimport Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, input_close, input_open, key_build, key_free
 from ..transactions.own_rows cimport own_rows_cursor
-from ..platform cimport add_u64
-from ..status cimport INVALID, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
+from ...support.platform cimport add_u64
+from ...support.status cimport INVALID, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
 from ..sstable.format cimport Buffer, buffer_free, buffer_set
 from ..sstable.writer cimport (TableOptions, TableSummary, SstWriter, summary_dict, sst_writer_add,
                                sst_writer_finish, sst_writer_free, sst_writer_open, sst_writer_size)

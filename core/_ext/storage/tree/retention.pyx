@@ -28,7 +28,7 @@ from libc.stdlib cimport calloc, free
 from ..cursors.cursor cimport RangeTombstone, compare_keys
 from ..cursors.tombstones cimport (TombstoneSearch, fragment_ends_before, fragment_search, tombstone_index_extend,
                                    tombstone_index_free, tombstones_find)
-from ..sharding cimport LATE_PREFIX
+from ..shards cimport LATE_PREFIX
 
 
 cdef void *_allocate(size_t size) except NULL:

@@ -16,10 +16,10 @@ from ..limits cimport MAX_LEVELS
 from ..memtable.memtable cimport (Memtable, memtable_cursor, memtable_find_tombstones, memtable_get, memtable_prefetch,
                                   memtable_release, memtable_retain)
 from ..memtable.slots cimport prefetch_entry
-from ..platform cimport add_u32, load_u32, relaxed_u64, sub_u32
+from ...support.platform cimport add_u32, load_u32, relaxed_u64, sub_u32
 from ..cursors.tombstones cimport (WANTS_ANY, TombstoneSearch, tombstone_index_copy, tombstone_index_extend,
                                    tombstone_index_free, tombstone_search, tombstones_find)
-from ..status cimport NO_MEMORY, NO_OFFSET, fail
+from ...support.status cimport NO_MEMORY, NO_OFFSET, fail
 from ..sstable.table cimport Table, table_get, table_prefetch, table_prefetch_entry, table_release, table_retain
 from ..sstable.cursor cimport tables_cursor
 

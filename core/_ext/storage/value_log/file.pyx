@@ -16,8 +16,8 @@ from libc.string cimport memcpy
 
 from ..disk.files cimport OPEN_READ, File, FileHandle, FileSystem, file_pread, file_pread_exact
 from ..hashing cimport crc32c
-from ..platform cimport get_u32, get_u64
-from ..status cimport CORRUPTION, INVALID, NO_OFFSET, OK, fail, raise_status
+from ...support.platform cimport get_u32, get_u64
+from ...support.status cimport CORRUPTION, INVALID, NO_OFFSET, OK, fail, raise_status
 from .values cimport (VALUE_FILE_HEADER_BYTES, VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, ValuePointer,
                       value_header_check, value_header_put)
 

@@ -26,10 +26,10 @@ from ..census cimport VALUE_LOG, count_birth, count_death
 from ..disk.files cimport (OPEN_CREATE, OPEN_READ, FileHandle, FileSystemHandle, file_close, file_pread_exact,
                            file_pwrite, file_sync, file_truncate, fs_open, fs_sync_dir, fs_unlink)
 from ..hashing cimport crc32c
-from ..platform cimport (get_u32, get_u64, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock, mutex_t,
-                         mutex_unlock, put_u32, put_u64, store_u32, store_u64)
-from ..status cimport (CORRUPTION, FAILED, NEWER_FORMAT, NO_MEMORY, NO_OFFSET, NOT_FOUND, OK, TOO_LARGE, ErrorDetail,
-                       error_detail, fail)
+from ...support.platform cimport (get_u32, get_u64, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock, mutex_t,
+                                  mutex_unlock, put_u32, put_u64, store_u32, store_u64)
+from ...support.status cimport (CORRUPTION, FAILED, NEWER_FORMAT, NO_MEMORY, NO_OFFSET, NOT_FOUND, OK, TOO_LARGE,
+                                ErrorDetail, error_detail, fail)
 
 cdef enum:
     OPEN_FILES_MAX = 64              # in the table; an evicted file stays open while it is in use

@@ -5,7 +5,7 @@ from libc.stdint cimport uint32_t
 
 from .between cimport line_t
 from .messages cimport Answer, Request
-from phantomdb.core._ext.storage.platform cimport mutex_t
+from phantomdb.core._ext.support.platform cimport mutex_t
 from phantomdb.core._ext.storage.sstable.format cimport Buffer
 from phantomdb.core._ext.storage.transactions.read_set cimport ReadSet
 

@@ -5,13 +5,12 @@ from libc.string cimport memcpy
 from posix.unistd cimport _exit, close
 
 from .between cimport line_await, line_end, line_free, line_offer, line_receive, line_send
-from phantomdb.core._ext.storage.platform cimport (load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
+from phantomdb.core._ext.support.platform cimport (load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
                                                    store_u32)
-from phantomdb.core._ext.storage.sharding cimport RAISED
 from phantomdb.core._ext.storage.sstable.format cimport buffer_free, buffer_reserve
-from phantomdb.core._ext.storage.status cimport (CLOSED, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail,
+from phantomdb.core._ext.support.status cimport (CLOSED, NO_MEMORY, NO_OFFSET, RAISED, ErrorDetail, error_detail, fail,
                                                  fail_errno)
-from phantomdb.core._ext.storage.status import keep_raised
+from phantomdb.core._ext.support.status import keep_raised
 from phantomdb.core._ext.storage.transactions.read_set cimport read_set_free
 
 cdef enum:

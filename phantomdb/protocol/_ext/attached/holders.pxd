@@ -6,7 +6,7 @@ from libc.stdint cimport uint32_t, uint64_t
 
 from .messages cimport Request
 from phantomdb.core._ext.storage.engine cimport Engine
-from phantomdb.core._ext.storage.platform cimport mutex_t
+from phantomdb.core._ext.support.platform cimport mutex_t
 from phantomdb.core._ext.storage.transactions.intents cimport Intents
 
 cdef struct Watcher:

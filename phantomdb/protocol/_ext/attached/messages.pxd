@@ -9,9 +9,9 @@ from libc.stddef cimport size_t
 
 from phantomdb.core._ext.storage.batch cimport Operation, operation_get
 from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
+from phantomdb.core._ext.codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
 from phantomdb.core._ext.storage.sstable.block cimport KIND_RANGE_DELETE
-from phantomdb.core._ext.storage.status cimport INVALID, NO_OFFSET, fail
+from phantomdb.core._ext.support.status cimport INVALID, NO_OFFSET, fail
 from phantomdb.core._ext.storage.transactions.read_set cimport (READ_VALUE, ReadSet, read_set_begin_range,
                                                             read_set_flag_key)
 

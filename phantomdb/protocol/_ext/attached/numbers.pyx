@@ -11,8 +11,8 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 from posix.mman cimport MAP_FAILED, MAP_SHARED, PROT_READ, PROT_WRITE, mmap, munmap
 
 from .between cimport swap_u64
-from phantomdb.core._ext.storage.platform cimport load_u64, store_u64
-from phantomdb.core._ext.storage.status cimport fail_errno, raise_status
+from phantomdb.core._ext.support.platform cimport load_u64, store_u64
+from phantomdb.core._ext.support.status cimport fail_errno, raise_status
 
 cdef enum:
     SLOT_COUNT = 1024

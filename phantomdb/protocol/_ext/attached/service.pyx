@@ -23,14 +23,14 @@ from phantomdb.core._ext.storage.cursors.gaps cimport DeadKeys
 from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, Validation
 from phantomdb.core._ext.storage.full_disk cimport refuse_growing_batch
 from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
-from phantomdb.core._ext.storage.keys cimport MAX_VALUE_BYTES, PREFIX_BYTES
-from phantomdb.core._ext.storage.platform cimport (add_u32, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock,
+from phantomdb.core._ext.codec.keys cimport MAX_VALUE_BYTES, PREFIX_BYTES
+from phantomdb.core._ext.support.platform cimport (add_u32, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock,
                                                    mutex_t, mutex_unlock, store_u32, sub_u32)
 from phantomdb.core._ext.storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_localise
-from phantomdb.core._ext.storage.sharding cimport LATE_PREFIX, RULES_PREFIX
+from phantomdb.core._ext.storage.shards cimport LATE_PREFIX, RULES_PREFIX
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.sstable.format cimport Buffer, buffer_append, buffer_free, buffer_reserve
-from phantomdb.core._ext.storage.status cimport (BUSY, COMMIT_UNKNOWN, IO_ERROR, NO_MEMORY, NO_OFFSET, ErrorDetail,
+from phantomdb.core._ext.support.status cimport (BUSY, COMMIT_UNKNOWN, IO_ERROR, NO_MEMORY, NO_OFFSET, ErrorDetail,
                                                  error_detail, fail, raise_status)
 from phantomdb.core._ext.storage.transactions.intents cimport Intents, intents_holder, intents_lock
 from phantomdb.core._ext.storage.transactions.read_set cimport ReadSet, read_set_clear, read_set_free, read_set_new
@@ -40,7 +40,7 @@ from phantomdb.core._ext.storage.tree.view cimport View, view_release
 from phantomdb.core._ext.storage.value_log.values cimport value_log_sync
 
 cdef list io_observers               # a C variable, which the import sets
-from phantomdb.core._ext.storage.status import io_observers
+from phantomdb.core._ext.support.status import io_observers
 
 cdef enum:
     KEPT_BYTES = 65536               # of a channel's buffers between two requests

@@ -21,11 +21,11 @@ from phantomdb.core._ext.storage.memtable.arena cimport arena_adopt, arena_unmap
 from phantomdb.core._ext.storage.memtable.memtable cimport (MEMTABLE_MAX_HEIGHT, memtable_new, memtable_order,
                                                             memtable_release)
 from phantomdb.core._ext.storage.memtable.node cimport node_at
-from phantomdb.core._ext.storage.platform cimport (add_u32, add_u64, load_u64, mutex_destroy, mutex_init, mutex_lock,
+from phantomdb.core._ext.support.platform cimport (add_u32, add_u64, load_u64, mutex_destroy, mutex_init, mutex_lock,
                                                    mutex_trylock, mutex_unlock, store_ptr, store_u64)
 from phantomdb.core._ext.storage.replicas.replication cimport Replica
-from phantomdb.core._ext.storage.sharding cimport Sharding
-from phantomdb.core._ext.storage.status cimport NO_MEMORY, NO_OFFSET, error_detail, fail, fail_errno, raise_status
+from phantomdb.core._ext.storage.shards cimport Sharding
+from phantomdb.core._ext.support.status cimport NO_MEMORY, NO_OFFSET, error_detail, fail, fail_errno, raise_status
 from phantomdb.core._ext.storage.tree.view cimport view_release, view_with_memtable
 
 

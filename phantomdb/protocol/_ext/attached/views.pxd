@@ -12,7 +12,7 @@ from libc.stddef cimport size_t
 
 from .sharing cimport SharingEngine
 from phantomdb.core._ext.storage.engine cimport Engine
-from phantomdb.core._ext.storage.sharding cimport Sharding
+from phantomdb.core._ext.storage.shards cimport Sharding
 from phantomdb.core._ext.storage.sstable.format cimport Buffer
 from phantomdb.core._ext.storage.tree.view cimport View
 

@@ -12,8 +12,8 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free, malloc, realloc
 from libc.string cimport memcpy, memset, strlen
 
-from phantomdb.core._ext.storage.platform cimport add_u32, load_u32, sub_u32
-from phantomdb.core._ext.storage.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, TOO_LARGE, fail
+from phantomdb.core._ext.support.platform cimport add_u32, load_u32, sub_u32
+from phantomdb.core._ext.support.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, TOO_LARGE, fail
 from phantomdb.core._ext.codec.document cimport Container, container_open, container_piece
 from phantomdb.core._ext.codec.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_SCALE_BIAS, DECIMAL_SMALL_MAX, Number,
                                                 Span, VALUE_ANY, VALUE_ARRAY, VALUE_BOOL, VALUE_BYTES, VALUE_DATE,

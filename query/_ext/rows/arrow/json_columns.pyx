@@ -9,7 +9,7 @@ from libc.stdint cimport int32_t, int64_t, uint8_t, uint64_t
 from libc.stdlib cimport qsort
 from libc.string cimport memchr, memcmp
 
-from phantomdb.core._ext.storage.status cimport checked, raise_status
+from phantomdb.core._ext.support.status cimport checked, raise_status
 from ...text.json_parsing cimport string_append, text_to_document
 from ...text.json_text cimport MARK_START, Scan, next_part, scan_open
 from phantomdb.core._ext.codec.document cimport (MAX_DOCUMENT_DEPTH, Container, container_find, container_open,

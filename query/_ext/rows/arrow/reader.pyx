@@ -12,11 +12,10 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 
-from phantomdb.core._ext.storage.platform cimport get_u64
+from phantomdb.core._ext.support.platform cimport get_u64
 from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
-from phantomdb.core._ext.storage.sharding cimport RAISED
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, checked, fail
-from phantomdb.core._ext.storage.status import keep_raised
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, RAISED, checked, fail
+from phantomdb.core._ext.support.status import keep_raised
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionScan
 from ...values.field_path cimport FIELD_OTHER, FieldPath, PathReader, path_find
 from ...values.field_path import FieldMismatch

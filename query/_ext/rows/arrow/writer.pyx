@@ -14,9 +14,9 @@ from libc.stdint cimport int16_t, int32_t, int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
-from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.platform cimport get_u64
-from phantomdb.core._ext.storage.status cimport INVALID, NO_OFFSET, checked, fail, raise_status
+from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
+from phantomdb.core._ext.support.platform cimport get_u64
+from phantomdb.core._ext.support.status cimport INVALID, NO_OFFSET, checked, fail, raise_status
 from phantomdb.core._ext.codec.record cimport value_append, value_to_python
 from phantomdb.core._ext.codec.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_POSITIVE, DECIMAL_SCALE_BIAS, Number,
                                                 UUID_BYTES, UUID_TEXT_BYTES, VALUE_ARRAY, VALUE_DATE, VALUE_DECIMAL,

@@ -10,7 +10,7 @@ from libc.stdint cimport int64_t, uint8_t
 from libc.stddef cimport size_t
 from libc.string cimport memset
 
-from phantomdb.core._ext.storage.status cimport checked, raise_status
+from phantomdb.core._ext.support.status cimport checked, raise_status
 from ...values.field_path cimport FIELD_OTHER, FieldPath, READING_EXACT, path_find
 from phantomdb.core._ext.codec.record cimport FIELD_NULL, FIELD_VALUE
 from phantomdb.core._ext.codec.scalars cimport (VALUE_ANY, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, buffer_free,

@@ -16,7 +16,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, fail
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, fail
 from phantomdb.core._ext.codec.document cimport Container, container_find, container_open, container_piece
 from ...values.field_path cimport FieldPath, PathReader
 from phantomdb.core._ext.codec.key_tuple cimport (KEY_NULL_FIRST, KeyCodec, KeyColumn, key_append, key_append_null,

@@ -21,9 +21,9 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.storage.keys cimport Input, input_close, input_open
-from phantomdb.core._ext.storage.platform cimport coarse_unix_ms
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
+from phantomdb.core._ext.codec.keys cimport Input, input_close, input_open
+from phantomdb.core._ext.support.platform cimport coarse_unix_ms
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
 from phantomdb.core._ext.codec.document cimport (Container, MAX_DOCUMENT_DEPTH, container_find, container_open,
                                                  container_piece, document_to_bson)
 from ...values.document_order cimport document_class, document_compare

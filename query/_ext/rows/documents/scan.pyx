@@ -4,9 +4,9 @@ from cpython.exc cimport PyErr_CheckSignals
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES
+from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
 from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, checked, fail
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.storage.transactions.write_set cimport write_set_count
 from phantomdb.core._ext.codec.key_tuple cimport KeyCodec

@@ -10,7 +10,7 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.storage.platform cimport get_u64
+from phantomdb.core._ext.support.platform cimport get_u64
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.codec.document cimport (Container, MAX_DOCUMENT_DEPTH, container_open, container_piece,
                                                  document_append, document_append_bson, document_append_fields,

@@ -6,7 +6,7 @@ from libc.stddef cimport size_t
 from phantomdb.core._ext.storage.cursors.cursor cimport Cursor
 from phantomdb.core._ext.storage.cursors.scan cimport Scan
 from phantomdb.core._ext.storage.engine cimport Engine
-from phantomdb.core._ext.storage.platform cimport get_u16, get_u32
+from phantomdb.core._ext.support.platform cimport get_u16, get_u32
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.codec.record cimport ValueBytes
 

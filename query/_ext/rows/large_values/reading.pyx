@@ -20,13 +20,13 @@ from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
 from phantomdb.core._ext.storage.engine cimport Engine, is_inherited
 from phantomdb.core._ext.storage.guard cimport guard_enter, guard_exit
 from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.storage.keys cimport PREFIX_BYTES
+from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
 from phantomdb.core._ext.storage.keyspace cimport Reader, load_value, read_key
-from phantomdb.core._ext.storage.platform cimport get_u64, put_u16, put_u32, put_u64
+from phantomdb.core._ext.support.platform cimport get_u64, put_u16, put_u32, put_u64
 from phantomdb.core._ext.storage.routed cimport routes_key, routing_of
-from phantomdb.core._ext.storage.sharding cimport TABLES_PREFIX
+from phantomdb.core._ext.storage.shards cimport TABLES_PREFIX
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, checked, fail
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionKeySpace, TransactionScan
 from phantomdb.core._ext.storage.transactions.write_set cimport write_set_cursor, write_set_get
 from phantomdb.core._ext.storage.tree.view cimport view_get

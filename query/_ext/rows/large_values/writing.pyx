@@ -7,9 +7,9 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
+from phantomdb.core._ext.codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_PUT
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, checked, fail
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.codec.record cimport FIELD_VALUE, Record, ValueBytes, record_get, record_open
 from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_reserve

@@ -19,7 +19,7 @@ from datetime import date, datetime, time
 from decimal import Decimal
 from functools import partial
 
-from phantomdb.core._ext.storage.status cimport checked
+from phantomdb.core._ext.support.status cimport checked
 from phantomdb.core._ext.codec.scalars cimport buffer_append, buffer_free, buffer_init
 from phantomdb.core._ext.codec import document
 

@@ -14,7 +14,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memchr, memcmp, memcpy
 
-from phantomdb.core._ext.storage.status cimport CORRUPTION, NO_OFFSET, checked, fail, raise_status
+from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail, raise_status
 from ..text_search.tsvector cimport (POSITION_MAX, WEIGHT_SHIFT, Entry, Vector, entry_at, length_of, open_vector,
                                      position_at)
 from phantomdb.core._ext.codec.key_values cimport put_guarded_text

@@ -8,18 +8,17 @@ from libc.stddef cimport size_t
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp
 
-from ..storage.batch cimport Operation, operation_get
-from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..storage.engine cimport Engine
-from ..storage.hashing cimport key_hash, prefix_of_hash
-from ..storage.keys cimport PREFIX_BYTES
-from ..storage.platform cimport load_u64
-from ..storage.sharding cimport (AREA_BYTES, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT, TABLES_PREFIX, HASH_SLOT_COUNT,
-                                 Sharding, id_of)
-from ..storage.status cimport checked
-from ..storage.sstable.format cimport Buffer, buffer_free
-from ..storage.transactions.read_set cimport READ_EXISTS
-from ..storage.transactions.transaction cimport TransactionCore, is_holding, is_pessimistic
+from ..batch cimport Operation, operation_get
+from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
+from ..engine cimport Engine
+from ..hashing cimport key_hash, prefix_of_hash
+from ...codec.keys cimport PREFIX_BYTES
+from ...support.platform cimport load_u64
+from ..shards cimport AREA_BYTES, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT, TABLES_PREFIX, HASH_SLOT_COUNT, Sharding, id_of
+from ...support.status cimport checked
+from ..sstable.format cimport Buffer, buffer_free
+from ..transactions.read_set cimport READ_EXISTS
+from ..transactions.transaction cimport TransactionCore, is_holding, is_pessimistic
 from .batches cimport add_operation, add_reads
 from .leading cimport Checks
 from .placement cimport Rule

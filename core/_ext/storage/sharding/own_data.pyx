@@ -1,18 +1,18 @@
 """What one store has itself, whatever lies in other groups: its changes, by its log, and its rows."""
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
-from ..storage.batch cimport Operation, operation_get
-from ..storage.sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
-from ..storage.engine cimport Engine
-from ..storage.guard cimport guard_enter, guard_exit
-from ..storage.keys cimport PREFIX_BYTES
-from ..storage.keyspace cimport load_value
-from ..storage.late cimport LATE_HASH_PREFIX, late_timestamp
-from ..storage.log.writer cimport log_oldest_segment
-from ..storage.log.reader cimport LogCursor, LogRecord, log_cursor_close, log_cursor_open
-from ..storage.replicas.replica_log cimport replica_find, replica_next
-from ..storage.cursors.scan cimport Scan, open_local_scan
-from ..storage.status cimport raise_status
+from ..batch cimport Operation, operation_get
+from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
+from ..engine cimport Engine
+from ..guard cimport guard_enter, guard_exit
+from ...codec.keys cimport PREFIX_BYTES
+from ..keyspace cimport load_value
+from ..late cimport LATE_HASH_PREFIX, late_timestamp
+from ..log.writer cimport log_oldest_segment
+from ..log.reader cimport LogCursor, LogRecord, log_cursor_close, log_cursor_open
+from ..replicas.replica_log cimport replica_find, replica_next
+from ..cursors.scan cimport Scan, open_local_scan
+from ...support.status cimport raise_status
 
 cdef enum:
     CHANGE_BYTES = 300               # approximate memory of a change, besides its key and value

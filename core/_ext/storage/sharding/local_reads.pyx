@@ -10,8 +10,8 @@ from libc.stdint cimport uint32_t, uint64_t
 
 from weakref import ref
 
-from ..storage.replicas.replication cimport Replica
-from ..storage.sharding cimport HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT
+from ..replicas.replication cimport Replica
+from ..shards cimport HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT
 from .leading cimport LeadingEngine
 from .placer cimport Placer
 

@@ -3,12 +3,12 @@ cimport cython
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 
-from ..storage.batch cimport Operation
-from ..storage.engine cimport Engine
-from ..storage.sharding cimport Sharding
-from ..storage.transactions.intents cimport Intents
-from ..storage.transactions.read_set cimport ReadSet
-from ..storage.transactions.validation cimport Validation
+from ..batch cimport Operation
+from ..engine cimport Engine
+from ..shards cimport Sharding
+from ..transactions.intents cimport Intents
+from ..transactions.read_set cimport ReadSet
+from ..transactions.validation cimport Validation
 
 
 @cython.final

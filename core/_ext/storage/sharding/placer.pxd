@@ -3,10 +3,10 @@ cimport cython
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 
-from ..storage.batch cimport Operation
-from ..storage.engine cimport Engine
-from ..storage.sstable.format cimport Buffer
-from ..storage.transactions.transaction cimport TransactionCore
+from ..batch cimport Operation
+from ..engine cimport Engine
+from ..sstable.format cimport Buffer
+from ..transactions.transaction cimport TransactionCore
 from .leading cimport Checks
 from .placement cimport Rule
 

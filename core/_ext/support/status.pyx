@@ -1,14 +1,11 @@
-"""The one place where a status of the core becomes a Python exception.
-
-core/errors owns the classes and registers them here, so that this lowest layer imports nothing.
-"""
+"""The one place where a status of the core becomes a Python exception."""
 from _thread import _local
 
 from libc.errno cimport EDQUOT, EEXIST, ENOENT, ENOSPC
 from libc.stdint cimport uint64_t
 from libc.string cimport strncpy
 
-from .sharding cimport RAISED
+from phantomdb.core import errors
 
 cdef extern from *:
     """
@@ -17,15 +14,32 @@ cdef extern from *:
     """
     uint64_t *phantomdb_detail_storage
 
-# The statuses for Python. A plain assignment would refer to the C constant of the same name.
-globals().update(
-    NO_MEMORY=NO_MEMORY, IO_ERROR=IO_ERROR, NO_SPACE=NO_SPACE, CORRUPTION=CORRUPTION, CLOSED=CLOSED,
-    SNAPSHOT_CLOSED=SNAPSHOT_CLOSED, FORKED=FORKED, CONFLICT=CONFLICT, TOO_LARGE=TOO_LARGE, NOT_FOUND=NOT_FOUND,
-    FAILED=FAILED, INVALID=INVALID, NEWER_FORMAT=NEWER_FORMAT, LOCKED=LOCKED, EXISTS=EXISTS,
-    SNAPSHOT_TOO_OLD=SNAPSHOT_TOO_OLD, FEED_LOST=FEED_LOST, NOT_LEADER=NOT_LEADER, COMMIT_UNKNOWN=COMMIT_UNKNOWN,
-    READ_ONLY=READ_ONLY, WRITE_SET_FULL=WRITE_SET_FULL)
+# The statuses that Python needs. A plain assignment would refer to the C constant of the same name.
+globals().update(NO_MEMORY=NO_MEMORY, IO_ERROR=IO_ERROR, NO_SPACE=NO_SPACE, CORRUPTION=CORRUPTION)
 
-cdef dict _exceptions = {}          # status -> exception class, filled by core/errors
+cdef dict _exceptions = {
+    NO_MEMORY: errors.OutOfMemory,
+    IO_ERROR: errors.StorageError,
+    NO_SPACE: errors.DiskFull,
+    CORRUPTION: errors.CorruptionError,
+    CLOSED: errors.database_closed,
+    SNAPSHOT_CLOSED: errors.SnapshotClosed,
+    FORKED: errors.ForkedProcess,
+    CONFLICT: errors.RetryableConflict,
+    TOO_LARGE: errors.LimitExceeded,
+    NOT_FOUND: errors.FileMissing,
+    FAILED: errors.WritesStopped,
+    INVALID: errors.InvalidArgument,
+    NEWER_FORMAT: errors.NewerFormat,
+    LOCKED: errors.DatabaseLocked,
+    EXISTS: errors.FileAlreadyExists,
+    SNAPSHOT_TOO_OLD: errors.SnapshotTooOld,
+    FEED_LOST: errors.FeedLost,
+    NOT_LEADER: errors.NotLeader,
+    COMMIT_UNKNOWN: errors.commit_unknown,
+    READ_ONLY: errors.ReadOnlyDatabase,
+    WRITE_SET_FULL: errors.WriteSetFull,
+}
 cdef object _raised = _local()      # `error`: what keep_raised() has kept
 io_observers = []                   # each is called with every IO_ERROR before it is raised, and must not block
 

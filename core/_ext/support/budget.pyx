@@ -235,7 +235,7 @@ cdef bint _is_library(void *code) noexcept nogil:
         return True
     if found.dli_fbase == python.dli_fbase or strstr(found.dli_fname, "/lib-dynload/") != NULL:
         return False
-    cdef size_t package_length = strrchr(own.dli_fname, c'/') - own.dli_fname - strlen("core/_ext/storage")
+    cdef size_t package_length = strrchr(own.dli_fname, c'/') - own.dli_fname - strlen("core/_ext/support")
     return strncmp(found.dli_fname, own.dli_fname, package_length) != 0
 
 

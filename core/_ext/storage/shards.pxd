@@ -1,19 +1,19 @@
-# What an engine knows of sharded tables (core/storage/sharding/). It lies behind the pointer `Engine.sharding`.
+# What an engine knows of sharded keys (core/storage/sharding/). It lies behind the pointer `Engine.sharding`.
 #
-#   the root    rules     rows `h | id`: which tables and indexes lie in groups, and by which columns
+#   the root    rules     rows `h | id`: which areas of keys lie in groups, and by which fields
 #               stamps    from the cluster's time, and never within a range that a timestamp grant has reserved
 #   a group     stamps    within the range of its newest grant, in its own lane: stamp / 2 mod 32 = its number
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .platform cimport commit_clock, load_u64, monotonic_ns
+from ..support.platform cimport commit_clock, load_u64, monotonic_ns
 
 cdef enum:
     HASH_SLOT_COUNT = 32
     PREFIXES_PER_HASH_SLOT = 2048
     TIMESTAMP_RANGE_SIZE = 64 << 8              # 64 microseconds, in timestamps
     RULED_BITS = 1024
-    AREA_BYTES = 5                   # the prefix that all keys of one table or index share: keyspace and id
+    AREA_BYTES = 5                   # the prefix that all keys of one area share: keyspace and id
 
 cdef enum:                           # keyspaces
     RULES_PREFIX = 0x68              # h: in the root
@@ -22,7 +22,6 @@ cdef enum:                           # keyspaces
     TABLES_PREFIX = 0x74             # t: a key's hash slot follows from the rule of its id
 
 cdef enum:                           # statuses beside those of status.pxd
-    RAISED = -30                     # the router has raised an exception: routed.pyx keeps it
     MUST_WAIT = -31                  # for a prepared transaction to end, or for an entry to gain its majority
     NEEDS_GRANT = -32                 # a group has used up its timestamp range
     INTENTS_LOST = -33                # the intents of a transaction ended with their leader's term

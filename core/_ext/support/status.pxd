@@ -28,6 +28,7 @@ cdef enum Status:
     COMMIT_UNKNOWN = -20     # no majority has confirmed the commit in time; it may still succeed
     READ_ONLY = -21          # the database was opened for reading; also a value of Engine.failed
     WRITE_SET_FULL = -22     # a transaction's writes are over their limit, and cannot spill
+    RAISED = -30             # Python code has raised an exception, which keep_raised() holds
 
 cdef struct ErrorDetail:
     int status

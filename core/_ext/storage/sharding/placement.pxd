@@ -1,10 +1,10 @@
-# Which hash slot a key of a sharded table lies in.
+# Which hash slot a sharded key lies in.
 from libc.stdint cimport uint8_t, uint32_t
 from libc.stddef cimport size_t
 
 cimport cython
 
-from ..codec.key_tuple cimport KeyColumn
+from ...codec.key_tuple cimport KeyColumn
 
 cdef enum:
     MAX_COLUMNS = 128

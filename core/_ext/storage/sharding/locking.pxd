@@ -2,8 +2,8 @@
 # may be NULL. All functions need the engine's commit_mutex.
 from libc.stdint cimport uint64_t
 
-from ..storage.transactions.intents cimport Intents
-from ..storage.transactions.read_set cimport ReadSet
+from ..transactions.intents cimport Intents
+from ..transactions.read_set cimport ReadSet
 
 cdef uint64_t PREPARED               # the number of all prepared transactions in their intents
 

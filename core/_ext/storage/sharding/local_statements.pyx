@@ -6,8 +6,8 @@ leader by the router. Those that follow go straight to its engine. In the end th
 cimport cython
 from libc.string cimport memset
 
-from ..storage.engine cimport Engine
-from ..storage.transactions.transaction cimport TransactionCore
+from ..engine cimport Engine
+from ..transactions.transaction cimport TransactionCore
 from .leading cimport Checks, LeadingEngine, Step
 from .placer cimport Placer, SmallCommit, SmallStatement
 
