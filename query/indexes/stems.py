@@ -9,6 +9,7 @@ TABLE. An index for text search also records the version in its own `key_formats
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from typing import cast
 
 from msgspec.structs import replace
 
@@ -27,8 +28,7 @@ STEMS = 0  # stands for a table's stems among the ids of its keys
 
 def todays_stemmer() -> str:
     """The value of Table.stemmer for today's stems. It is empty for those of PyStemmer 3.1, up to 0.4.0."""
-    version: Callable[[], str] = service("stemmer version")
-    return version()
+    return cast("Callable[[], str]", service("stemmer version"))()
 
 
 def _has_lexemes(type_: Type) -> bool:

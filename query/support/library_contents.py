@@ -5,7 +5,7 @@ Its tables only name modules (query/library/__init__.py), so that each is loaded
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import cache
 from importlib import import_module
 from types import ModuleType
@@ -36,10 +36,10 @@ def declared(table: str) -> Mapping[str, Any]:
     return {} if (contents := _contents()) is None else getattr(contents, table)
 
 
-def service(name: str) -> Callable[..., Any]:
-    """The function that the library declares under this name. Raises FeatureNotSupported if there is no library."""
-    function: Callable[..., Any] = getattr(*_place_of(name))
-    return function
+def service(name: str) -> object:
+    """The function that the library declares under this name; the caller states its signature. Raises
+    FeatureNotSupported if there is no library."""
+    return getattr(*_place_of(name))
 
 
 @cache

@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from copy import copy
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Literal, Protocol
+from typing import TYPE_CHECKING, Any, Literal, Protocol, cast
 
 from phantomdb.query._ext.values.row_expressions import Constant, EvaluationContext
 from phantomdb.query.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
@@ -179,8 +179,10 @@ class TsvectorTrigger(BlockTrigger):
 
     @cached_property
     def _updated(self) -> Callable[[Sequence[Value]], Sequence[Value]]:
-        make: Callable[[Table, Trigger], Callable[[Sequence[Value]], Sequence[Value]]]
-        make = service("tsvector_update_trigger")
+        make = cast(
+            "Callable[[Table, Trigger], Callable[[Sequence[Value]], Sequence[Value]]]",
+            service("tsvector_update_trigger"),
+        )
         return make(self.table, self.trigger)
 
     def is_for(self, event: Event, assigned: Collection[int]) -> bool:

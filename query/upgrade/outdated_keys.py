@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol, TypeVar, cast
 
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.query.catalog.objects import Column, Table
@@ -77,7 +77,7 @@ def _rebuild(session: _Session, table: int, number: int, rows: RowTransaction) -
 
     session.define(rows, lambda catalog: put_off_builds(rows, rebuilt(catalog, table, number))[0])
     if number == STEMS:
-        restem: Callable[[RowTransaction, Table, Column], bool] = service("restemming")
+        restem = cast("Callable[[RowTransaction, Table, Column], bool]", service("restemming"))
         marked = [column for column in rows.catalog.table(table).columns if column.has_other_stems]
         left = [column for column in marked if not restem(rows, rows.catalog.table(table), column)]
         if left != marked:

@@ -15,7 +15,7 @@ import datetime
 import itertools
 import math
 import re
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any, NamedTuple, cast
 
@@ -565,8 +565,10 @@ def _assigned(name: str, value: object, target: Type) -> Any:
     if isinstance(value, list) and target.element is not None:
         element = target.element
         return [None if item is None else _assigned(name, item, element) for item in value]
-    if target.list_type is not None and (elements := service("elements of a vector")(value)) is not None:
-        return caster(target.list_type, target, False)(elements)
+    if target.list_type is not None:
+        elements_of = cast("Callable[[object], list[float] | None]", service("elements of a vector"))
+        if (elements := elements_of(value)) is not None:
+            return caster(target.list_type, target, False)(elements)
     if isinstance(value, datetime.date) and target.kind in datetimes.KINDS:  # in UTC, as it is read
         value = datetimes.as_kind(datetimes.in_utc(value), target.kind)
     source = type_of(value)

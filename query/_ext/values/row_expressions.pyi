@@ -132,7 +132,7 @@ def float_key(value: float | Decimal) -> object:
 def interval_key(value: tuple[int, int, int]) -> int:
     """The length in microseconds, with 30 days to a month."""
 
-def array_key(key: Callable[[Any], object], items: Iterable[object]) -> list[tuple[object, ...]]:
+def array_key(key: Callable[[_Value], object], items: Iterable[_Value | None]) -> list[tuple[object, ...]]:
     """The sort key of an array whose elements have `key`."""
 
 def same(value: _Value) -> _Value:

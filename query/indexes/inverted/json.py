@@ -9,8 +9,9 @@ document that it contains.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import reduce
+from typing import cast
 
 from phantomdb.query.indexes.inverted import Query, TermClass, all_of, any_of, shortened
 from phantomdb.query.indexes.operator_classes import register_operator_class
@@ -19,6 +20,8 @@ from phantomdb.query.values import Kind, Type
 from phantomdb.query.values.order_bytes import json_bytes
 
 _LEAF, _KEY, _NO_LEAVES = b"v", b"k", b"e"  # what a term begins with
+# From an operator, its path of SQL/JSON and _leaf(), to the leaves that a document needs.
+_NeededLeaves = Callable[[str, str, Callable[[Sequence[str], object], bytes]], "Query | None"]
 
 
 class JsonPaths(TermClass):
@@ -37,8 +40,7 @@ class JsonPaths(TermClass):
 
     def query(self, operator: str, values: Sequence[object], type_: Type) -> Query | None:
         if operator in ("@?", "@@"):
-            needed: Query | None = service("indexing of jsonpath")(operator, str(values[0]), _leaf)
-            return needed
+            return cast("_NeededLeaves", service("indexing of jsonpath"))(operator, str(values[0]), _leaf)
         leaves = _leaves(values[0])
         if operator == "<@":
             return any_of([*leaves, _NO_LEAVES])
