@@ -129,9 +129,6 @@ class Configuration(Protocol):
     def listed(self, table: str) -> Iterable[Mapping[str, object]]:
         """The rows of pg_settings, pg_cursors or pg_prepared_statements."""
 
-    def resolved(self, owner: Any, holder: Any) -> Any:
-        """Resolves a query or an expression of a catalog object that an earlier release has stored as a text."""
-
 
 class _WithoutTransaction:
     """The sequences, locks and routines of a direct run, which gives up at their first use."""

@@ -18,8 +18,7 @@ from weakref import ref
 from msgspec import Struct
 
 from phantomdb.query import context
-from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, Function, SchemaObject, StoredExpression, Table, View
-from phantomdb.query.catalog.resolved import Resolved
+from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, Function, Table
 from phantomdb.query.catalog.signatures import instance_of, needs_instance
 from phantomdb.query.errors import FeatureNotSupported, ObjectInUse, ReadOnlyTransaction, UndefinedFunction
 from phantomdb.query.state.earlier_view import EarlierView
@@ -275,10 +274,6 @@ class SettingsOnDemand:
 
     def listed(self, table: str) -> Iterable[Mapping[str, object]]:
         return self._kept().listed(table)
-
-    def resolved(self, owner: SchemaObject, holder: View | StoredExpression) -> Resolved | None:
-        resolved: Resolved | None = self._kept().resolved(owner, holder)
-        return resolved
 
 
 def _function(catalog: Catalog, number: int) -> Function:

@@ -16,8 +16,8 @@ from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import Written
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.resolving.rebinding import bound_again
-from phantomdb.frontends.sql.resolving.released import resolved_from_text
 from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
+from phantomdb.frontends.sql.upgrade import resolved_of
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import StoredExpression, Table, Trigger
 from phantomdb.query.catalog.partitions.shown import within_same_partition
@@ -60,7 +60,7 @@ def _stand_in(catalog: Catalog, table: Table, stored: StoredExpression) -> Store
     nodes = nodes_in(Written.stored(stored).node)
     names = {names_of(node["ColumnRef"]["fields"])[-1] for node in nodes if "ColumnRef" in node}
     tests = [plan.Call(BOOL, "is null", (x.plan_column(column),)) for column in table.columns if column.name in names]
-    resolved = stored.resolved or resolved_from_text(catalog, table, stored)
+    resolved = resolved_of(catalog, table, stored)
     return StoredExpression(stored.text, Builder.both(*tests) or plan.TRUE, resolved=resolved)
 
 

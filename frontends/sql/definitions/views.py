@@ -319,9 +319,9 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
 def _bound_again(names: Names, catalog: Catalog, view: View) -> ViewDefinition:
     """Binds the query of a view again. `names`: from before the change that makes this necessary."""
     from phantomdb.frontends.sql.resolving.printer import Style, printed
-    from phantomdb.frontends.sql.resolving.released import resolved_from_text
+    from phantomdb.frontends.sql.upgrade import resolved_of
 
-    if (resolved := view.resolved or resolved_from_text(names.catalog, view, view)) is None:
+    if (resolved := resolved_of(names.catalog, view, view)) is None:
         raise DependentObjects("the text that an earlier release has stored for it no longer binds; create it again")
     statement = Statement(printed(catalog, view, resolved, Style.QUALIFIED))
     fields = CollectionFields(is_kept=True, text=statement.text)

@@ -18,7 +18,7 @@ from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.trigger_conditions import with_conditions_followed
 from phantomdb.frontends.sql.definitions.views import with_views_over
 from phantomdb.frontends.sql.resolving.rebinding import bound_again
-from phantomdb.frontends.sql.resolving.released import resolved_from_text
+from phantomdb.frontends.sql.upgrade import resolved_of
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.definition import views_over
 from phantomdb.query.catalog.dependencies import parts
@@ -62,7 +62,7 @@ def _with_whole_row(
     """Returns the resolved definition if it has a whole row of the table."""
     resolved = holder.resolved
     if resolved is None and catalog.table(table).name.lower() in holder.text.lower():
-        resolved = resolved_from_text(catalog, owner, holder)
+        resolved = resolved_of(catalog, owner, holder)
     if resolved is None:
         return None
     rows = [resolved.ranges[piece.range] for piece in parts(resolved.pieces) if type(piece) is Qualifier]

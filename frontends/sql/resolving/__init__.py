@@ -6,6 +6,5 @@ ranges.py       relations, columns and `*`
 resolver.py     the walk over the syntax tree; functions, operators, types and constants
 bodies.py       BEGIN ATOMIC and RETURN
 rebinding.py    binds an expression again
-released.py     definitions that an earlier release has stored as a text
 following.py    what the change of an object means for the definitions that name it
 """

@@ -102,9 +102,9 @@ def _with_users(
 def _resolved(catalog: Catalog, owner: Owner, holder: Holder) -> Holder:
     if holder.resolved is not None or isinstance(holder, Function) or holder.text in ("", "true", "false"):
         return holder
-    from phantomdb.frontends.sql.resolving.released import resolved_from_text
+    from phantomdb.frontends.sql.upgrade import resolved_of
 
-    resolved = resolved_from_text(catalog, owner, holder)
+    resolved = resolved_of(catalog, owner, holder)
     return holder if resolved is None else replace(holder, resolved=resolved)
 
 

@@ -24,7 +24,6 @@ from phantomdb.query.catalog.objects import (
     Operator,
     SchemaObject,
     SearchConfiguration,
-    StoredExpression,
     Table,
     View,
 )
@@ -44,14 +43,6 @@ class Style(Enum):
 def printed(catalog: Catalog, owner: SchemaObject | None, resolved: r.Resolved, style: Style) -> str:
     """Returns the text of a definition. `owner`: the object that has it; None while that is being created."""
     return _Printer(catalog, owner, resolved, style).whole()
-
-
-def shown(catalog: Catalog, owner: SchemaObject, holder: View | StoredExpression) -> str:
-    """Returns a query or an expression of `owner` as the system tables show it."""
-    resolved, configuration = holder.resolved, context.current().configuration
-    if resolved is None and configuration is not None:
-        resolved = configuration.resolved(owner, holder)
-    return holder.text if resolved is None else printed(catalog, owner, resolved, Style.SHOWN)
 
 
 def body_text(catalog: Catalog, function: Function) -> str:

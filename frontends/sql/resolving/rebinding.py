@@ -10,7 +10,7 @@ from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.nodes import Written
 from phantomdb.frontends.sql.resolving.printer import Style, printed
-from phantomdb.frontends.sql.resolving.released import resolved_from_text
+from phantomdb.frontends.sql.upgrade import resolved_of
 from phantomdb.query.catalog.objects import StoredExpression, Table
 from phantomdb.query.errors import QueryError
 from phantomdb.query.plans.builder import Builder
@@ -20,7 +20,7 @@ def bound_again(
     names: Names, table: Table, stored: StoredExpression, bind: Callable[[QueryBinder, Written], StoredExpression]
 ) -> StoredExpression:
     """Returns the expression with a new plan, and with the same meaning of its names and constants."""
-    resolved = stored.resolved or resolved_from_text(names.catalog, table, stored)
+    resolved = resolved_of(names.catalog, table, stored)
     text = stored.text if resolved is None else printed(names.catalog, table, resolved, Style.QUALIFIED)
     own = Names(names.catalog, names.database.name, names.search_path if resolved is None else ())
     try:

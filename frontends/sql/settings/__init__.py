@@ -36,8 +36,6 @@ from phantomdb.frontends.sql.settings.checks import (
 )
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of
 from phantomdb.query import context
-from phantomdb.query.catalog.objects import SchemaObject, StoredExpression, View
-from phantomdb.query.catalog.resolved import Resolved
 from phantomdb.query.context import POSTGRESQL_VERSION, Configuration
 from phantomdb.query.errors import (
     ActiveTransaction,
@@ -58,7 +56,6 @@ if TYPE_CHECKING:
     from random import Random
 
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
-    from phantomdb.query.catalog.objects import View
     from phantomdb.query.sessions.session import Session
 
 LEVELS: dict[str, Isolation] = {
@@ -571,12 +568,6 @@ class SessionConfiguration:
             }
             for name, item in self.prepared.items()
         ]
-
-    def resolved(self, owner: SchemaObject, holder: View | StoredExpression) -> Resolved | None:
-        from phantomdb.frontends.sql.resolving.released import resolved_from_text
-        from phantomdb.frontends.sql.system.lookup import catalog
-
-        return resolved_from_text(catalog(), owner, holder)
 
 
 # -------------------------------------------------------------------- the statements

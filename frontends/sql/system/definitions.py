@@ -5,9 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from phantomdb.frontends.sql.resolving.printer import shown as shown_text
 from phantomdb.frontends.sql.system import lookup
 from phantomdb.frontends.sql.system.expressions import expression_text, next_value_text, string_text, value_text
+from phantomdb.frontends.sql.system.expressions import shown as shown_text
 from phantomdb.frontends.sql.system.members import Constraint, has_default
 from phantomdb.frontends.sql.system.storage_parameters import shown_storage
 from phantomdb.query.catalog.catalog import Catalog

@@ -12,13 +12,23 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from phantomdb.frontends.sql.resolving.printer import shown
+from phantomdb.frontends.sql.resolving.printer import Style, printed
 from phantomdb.frontends.sql.system import lookup
 from phantomdb.frontends.sql.system.types import type_oid
 from phantomdb.query import context
 from phantomdb.query.catalog.catalog import Catalog, relation_named
 from phantomdb.query.catalog.extensions import extension_used_by
-from phantomdb.query.catalog.objects import OLD, VALUE_ID, Domain, Function, Operator, StoredExpression, Table
+from phantomdb.query.catalog.objects import (
+    OLD,
+    VALUE_ID,
+    Domain,
+    Function,
+    Operator,
+    SchemaObject,
+    StoredExpression,
+    Table,
+    View,
+)
 from phantomdb.query.catalog.objects import Sequence as SequenceObject
 from phantomdb.query.functions.registry import Like
 from phantomdb.query.functions.text.quoting import quote_ident
@@ -77,6 +87,15 @@ def expression_text(
     except _UnspeakableError:
         text = shown(catalog, owner, stored)
         return text if is_pretty else f"({text})"
+
+
+def shown(catalog: Catalog, owner: SchemaObject, holder: View | StoredExpression) -> str:
+    """Returns a query or an expression of `owner` as the system tables show it."""
+    if (resolved := holder.resolved) is None:
+        from phantomdb.frontends.sql.upgrade import resolved_of
+
+        resolved = resolved_of(catalog, owner, holder)
+    return holder.text if resolved is None else printed(catalog, owner, resolved, Style.SHOWN)
 
 
 def _names_collation(stored: StoredExpression) -> bool:

@@ -1,8 +1,11 @@
-"""Resolves a definition that release 8c120bf or an earlier one has stored: as a plan, and as the user's text.
+"""Resolves a definition that 0.3.0 or an earlier release has stored: as a plan, and as the user's text.
 
 The plan is what counts. It tells which objects the text meant, which columns its tables had, and the values of its
 constants. It does not tell the search path, so the text is bound under each order of the schemas of those objects,
 until the new plan uses the same objects in the same places.
+
+Unlike the steps of query/upgrade/, this one runs when the definition is shown or changed. The text may call Python
+functions, which a program registers only after the opening.
 """
 
 from __future__ import annotations
@@ -75,8 +78,11 @@ class _FieldsOfPlan(CollectionFields):
         return list(dict.fromkeys(str(path[0]) for path in paths if len(path) == 1))
 
 
-def resolved_from_text(catalog: Catalog, owner: SchemaObject, holder: View | StoredExpression) -> Resolved | None:
-    """Returns None if the text is no SQL, as that of a document's filter, or no longer binds."""
+def resolved_of(catalog: Catalog, owner: SchemaObject, holder: View | StoredExpression) -> Resolved | None:
+    """Returns the resolved form of a definition, which is made if none is stored. Returns None if the text is no SQL,
+    as that of a document's filter, or no longer binds."""
+    if holder.resolved is not None:
+        return holder.resolved
     stored = holder.query if isinstance(holder, View) else holder.with_calls or holder.bound
     database, then = catalog.objects[catalog.schema_by_id(owner.schema).database], _with_old_columns(catalog, stored)
     meant = used_by(catalog, database.id, holder, ()) | set(_relations_in(stored))
