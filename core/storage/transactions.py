@@ -1,5 +1,4 @@
 """Transactions over keys and values, and the helper that repeats one until it commits.
-phantomdb/embedded/transactions.py adds the query languages.
 
 Transactions are optimistic: nothing waits until commit, which may fail with RetryableConflict; `run` then starts again.
 Locks that a transaction asks for are the exception (locks/).

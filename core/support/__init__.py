@@ -1,1 +1,4 @@
-"""Small tools that know nothing of databases: clocks, declared options, the machine, the operating system."""
+"""Small tools that know nothing of databases: clocks, declared options, the machine, the operating system.
+
+The room imports only the errors.
+"""

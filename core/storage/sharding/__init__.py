@@ -1,4 +1,4 @@
-"""The storage's side of sharded tables. It sends no message: a Router does (router.py).
+"""The storage's side of hash partitioning. It sends no message: a Router does (router.py).
 
     coordinator   root engine --> routing.py --> rules.py, pages.py, commits.py --> Router
     participant   Router --> participant.py --> the engine of a group, or of the root

@@ -1,4 +1,4 @@
-"""A backup of a database with sharded tables: all rows as of one snapshot, in one ordinary database.
+"""A backup of a sharded store: all keys as of one snapshot, in one ordinary store.
 
 No node has the files of all groups, so the rows are read as any scan reads them, and written as new tables.
 """

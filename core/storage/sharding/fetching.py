@@ -177,7 +177,7 @@ class Fetching(threading.local):
 
     @contextmanager
     def confined(self, start: bytes, stop: bytes, hash_slots: int) -> Iterator[None]:
-        """Meanwhile a scan of exactly this range of a sharded table may leave out the rows of other hash slots."""
+        """Meanwhile a scan of exactly this range of sharded keys may leave out those of other hash slots."""
         self._confined = start, stop, hash_slots
         try:
             yield

@@ -1,4 +1,4 @@
-"""A scan of a sharded table: each group's rows come page by page, and the engine merges them."""
+"""A scan of sharded keys: those of each group come page by page, and the engine merges them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the storage needs of a cluster to sharded tables: cluster/transactions/ provides it, and tests/simulator/."""
+"""What the storage needs of a cluster for sharding: cluster/transactions/ provides it, and tests/simulator/."""
 
 from __future__ import annotations
 

@@ -346,7 +346,7 @@ def test_a_failed_sync_stops_writing() -> None:
     with Store.open(ROOT, Options(file_system=disk, **SMALL)) as db:
         assert db.kv.get(b"a") in (b"1", b"2") and db.kv.get(b"b") is None
         db.kv.put(b"b", b"3")
-    with Store.open(ROOT, Options(file_system=disk.inner.crash_image("lost"), **SMALL)) as db:  # type: ignore[attr-defined]
+    with Store.open(ROOT, Options(file_system=disk.inner.crash_image("lost"), **SMALL)) as db:
         assert db.kv.get(b"b") == b"3"
 
 
