@@ -51,6 +51,7 @@ from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.query.support.long_calls import enforcing
 from phantomdb.query.tables.rows import RowTransaction
 from phantomdb.query.types.styles import Styles
+from phantomdb.query.upgrade import upgraded
 from phantomdb.query.values import BIGINT, Type
 
 if TYPE_CHECKING:
@@ -255,7 +256,7 @@ class _SentCatalog(CatalogCache):
 
     def __init__(self, store: Store) -> None:
         self.known = Catalog(())
-        super().__init__(store, self.known.new_id)
+        super().__init__(store, self.known.new_id, upgraded)
 
     def as_of(self, timestamp: int) -> Catalog:
         return self.known
