@@ -50,7 +50,7 @@ MUTATIONS = {
         "tests/backups/test_ownership.py::test_a_copy_is_the_same_database_with_a_history_of_its_own",
     ),
     "a chain of changes passes over a missing file": Mutation(
-        "phantomdb/backups/contents.py",
+        "backups/contents.py",
         "return self._following[base]",
         "return [file for file in self.changes[base.series] if file.end > base.start]",
         "tests/property/test_archives.py::test_a_restore_is_exact_or_fails[0]",
@@ -240,7 +240,7 @@ MUTATIONS = {
         "tests/core/crash/test_bit_flips.py::test_damage_to_the_last_flush_is_not_taken_for_a_torn_write",
     ),
     "open databases are forgotten at exit": Mutation(
-        "phantomdb/embedded/instance.py",
+        "embedded/instance.py",
         "atexit.register(_abandon_all)",
         "",
         "tests/crash/test_short_programs.py::test_a_normal_end_skips_no_numbers",
