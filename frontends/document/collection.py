@@ -55,7 +55,7 @@ from phantomdb.frontends.document.scores import unscored
 from phantomdb.frontends.document.search.indexes import described as described_search_indexes
 from phantomdb.frontends.document.sorting import Empty, path_values
 from phantomdb.frontends.document.stages.compiler import Pipeline
-from phantomdb.frontends.document.storage.names import check_name, find, find_view, is_listed, renamed, table_in
+from phantomdb.frontends.document.storage.names import check_name, find, find_view, is_listed, rename_table, table_in
 from phantomdb.frontends.document.storage.tables import ID, document_table, is_of_id
 from phantomdb.frontends.document.tailing import Batch, read_on
 from phantomdb.frontends.document.updates.compiler import fast_update
@@ -64,11 +64,9 @@ from phantomdb.frontends.document.watching import ChangeStream
 from phantomdb.query._ext.rows.documents.rows import COUNT, DOCUMENTS
 from phantomdb.query._ext.rows.row_reader import STALE
 from phantomdb.query._ext.rows.spilling.holding import Holding
-from phantomdb.query.catalog.constraints import create_index, drop_index
-from phantomdb.query.catalog.kinds.dropping import drop_objects
-from phantomdb.query.catalog.work import Change
-from phantomdb.query.engine.counts import FEW_ROWS, row_count
+from phantomdb.query.engine.counts import FEW_ROWS, counted
 from phantomdb.query.errors import UniqueViolation
+from phantomdb.query.sessions.ddl import Definitions
 from phantomdb.query.support.hints import lead as add_hints
 
 if TYPE_CHECKING:
@@ -121,13 +119,13 @@ def _statement(method: Callable[Concatenate[Collection, P], T]) -> Callable[Conc
 
 def _distinct_values(documents: Iterable[Document], path: tuple[str, ...], types: Types) -> list[Any]:
     by_key: dict[OrderKey, object] = {}
-    counted = Holding("distinct").counted
+    held = Holding("distinct").counted
     for document in documents:
         for value in path_values(document, path):
             if value is MISSING or isinstance(value, Empty):
                 continue
             if (key := order_key(with_keys(value, types) if types else value)) not in by_key:
-                by_key[key] = counted(value)
+                by_key[key] = held(value)
     return [by_key[order] for order in sorted(by_key)]
 
 
@@ -252,7 +250,7 @@ class Collection(CollectionHandle):
             and not rights.sees_all(table)
         ):
             return self.count_documents({}, maxTimeMS=maxTimeMS)  # the last count includes hidden documents
-        count = 0 if table is None else row_count(core.engine, table)
+        count = 0 if table is None else counted(core.engine, table).row_count
         return count if count > FEW_ROWS else self.count_documents({}, maxTimeMS=maxTimeMS)
 
     @_statement
@@ -669,13 +667,7 @@ class Collection(CollectionHandle):
             for index in indexes:
                 now = document_table(core.engine, rows.catalog.table(table.id))
                 if existing(now, index.document) is None:
-                    new = definition(now, index.document)
-                    core.define(
-                        rows,
-                        lambda catalog, new=new: create_index(  # type: ignore[misc]
-                            catalog, table.id, new
-                        ),
-                    )
+                    Definitions(core, rows).create_index(table.id, definition(now, index.document))
             return [index.document["name"] for index in indexes]
 
         try:
@@ -709,12 +701,7 @@ class Collection(CollectionHandle):
             if not doomed and name != "*":
                 raise IndexNotFound(f"index not found with name [{name}]")
             for stored in doomed:
-                core.define(
-                    rows,
-                    lambda catalog, stored=stored: drop_index(  # type: ignore[misc]
-                        catalog, table.id, stored
-                    ),
-                )
+                Definitions(core, rows).drop_index(table.id, stored)
             return True
 
         if self._runner.define(session, work) is None:
@@ -819,8 +806,8 @@ class Collection(CollectionHandle):
             if taken is not None:
                 if not dropTarget or taken is table:
                     raise NamespaceExists("target namespace exists")
-                core.define(rows, lambda catalog: drop_objects(catalog, [taken.id], cascade=False))
-            core.define(rows, lambda catalog: Change(renamed(catalog, table, new_name)))
+                Definitions(core, rows).drop([taken.id])
+            rename_table(core, rows, table, new_name)
             return True
 
         if self._runner.define(session, work) is None:
@@ -835,7 +822,7 @@ class Collection(CollectionHandle):
         def work(rows: RowTransaction) -> None:
             doomed = find_view(core, rows.catalog, self.name) or table_in(core, rows, self.name)
             if doomed is not None:
-                core.define(rows, lambda catalog: drop_objects(catalog, [doomed.id], cascade=False))
+                Definitions(core, rows).drop([doomed.id])
 
         core.run_statement(work)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, NamespaceNotFound
@@ -11,9 +10,10 @@ from phantomdb.frontends.document.storage.documents import translated
 from phantomdb.frontends.document.storage.names import check_name, create, find
 from phantomdb.frontends.document.storage.tables import document_table
 from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, FLEXIBLE_KEY, Table
-from phantomdb.query.catalog.sharding import set_shard_columns, shard_names
+from phantomdb.query.catalog.sharding import shard_names
 from phantomdb.query.errors import InvalidDefinition
 from phantomdb.query.planning.routes import hash_slot_function
+from phantomdb.query.sessions.ddl import Definitions
 from phantomdb.query.values import Kind
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ def shard(session: Session, rows: RowTransaction, table: Table, key: object) -> 
         names = [table.column_by_id(number).name for number in table.primary_key]
     try:
         with translated(document_table(session.engine, table)):
-            session.define(rows, partial(set_shard_columns, table=table.id, columns=names))
+            Definitions(session, rows).shard(table.id, names)
     except InvalidDefinition as error:
         raise BadValue(str(error)) from error
 
@@ -96,7 +96,7 @@ def run_command(session: Session, document: Mapping[str, object]) -> dict[str, o
         elif table is None:
             raise NamespaceNotFound(f"ns does not exist: {target}")
         else:
-            session.define(rows, partial(set_shard_columns, table=table.id, columns=()))
+            Definitions(session, rows).shard(table.id, ())
 
     session.run_statement(work)
     return {"collectionsharded": f"{session.name}.{name}", "ok": 1.0} if command == "shardCollection" else {"ok": 1.0}

@@ -31,8 +31,7 @@ from phantomdb.frontends.document.stages.column_types import in_column_types
 from phantomdb.frontends.document.stages.compiler import Context, Pipeline, compile_pipeline
 from phantomdb.frontends.document.storage.tables import ID, document_table
 from phantomdb.frontends.document.values import Document
-from phantomdb.query.catalog.objects import Database, Schema, Table
-from phantomdb.query.values.outputs import stored_rows
+from phantomdb.query.catalog.objects import Table
 
 if TYPE_CHECKING:
     from phantomdb.query.engine import QueryEngine
@@ -89,7 +88,7 @@ class ChangeStream:
             since = _commit_timestamp(start) - 1
         self._table = table
         self._rows = session.change_stream(None if table is None else {table}, since, has_definitions=name is not None)
-        self._rows._form = stored_rows
+        self._rows._as_stored()
         self._token: Mapping[str, Any] = token or _token(self._rows._token, _WHOLE)
 
     @property
@@ -205,10 +204,7 @@ class ChangeStream:
         for as_of in (0, timestamp - 1):
             if name is None:
                 with suppress(SnapshotTooOld):
-                    catalog = self._engine.tables.catalogs.as_of(as_of)
-                    entry = catalog.get(schema)
-                    database = catalog.get(entry.database) if isinstance(entry, Schema) else None
-                    name = database.name if isinstance(database, Database) else None
+                    name = self._engine.tables.catalogs.as_of(as_of).database_name(schema)
         name = self._databases[schema] = name or ""
         return name
 

@@ -244,6 +244,12 @@ class Catalog:
         scope = self.objects.get(scope_of(item))
         return 0 if scope is None else scope.database if isinstance(scope, Schema) else scope.id
 
+    def database_name(self, schema: int) -> str | None:
+        """The name of the database that has a schema; None if there is no such schema."""
+        found = self.get(schema)
+        database = self.get(found.database) if isinstance(found, Schema) else None
+        return database.name if isinstance(database, Database) else None
+
     def is_followed(self, number: int) -> bool:
         """Whether that is a table with a name that some consumer of its database follows."""
         if not self.followed or not isinstance(table := self.objects.get(number), Table):

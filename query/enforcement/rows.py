@@ -31,10 +31,12 @@ from phantomdb.query.plans.facts import CONTEXT, SUBQUERY, facts
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.tables.rows import DEFAULT, HIDDEN, PendingChecks, RowTransaction
 from phantomdb.query.tables.writer import TableWriter
+from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
     from phantomdb.query._ext.rows.row_writer import Unfinished
     from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.catalog.objects import Index
     from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.indexes.keys import Row
     from phantomdb.query.tables.layout import TableLayout
@@ -248,6 +250,23 @@ class GuardedRows(RowTransaction):
             rights.require("select", table, ())
             known.is_readable = True
         return known.mask
+
+    def hides_index(self, table: Table, index: Index) -> bool:
+        """Whether the index reads a column that is hidden from the role, of which its order would tell."""
+        return not self.rights.hidden_columns(table).isdisjoint(index_columns_of(index))
+
+    def hide_values(self, error: QueryError) -> None:
+        """Takes what the role may not read out of an error."""
+        hide_values(error, self.rights, self.catalog)
+
+    def query_of_keys(self, table: Table) -> plan.Query:
+        """The query for the keys of the rows that the role may see. An index may serve its policies."""
+        query: plan.Query | None = self.rights.cache.get(("keys", table.id))
+        if query is None:
+            key = plan.extra_column(BYTES)
+            scan = plan.Scan(table.id, (plan.ScanColumn(key, plan.ROW_KEY),))
+            query = self.rights.cache["keys", table.id] = plan.Query(scan, ("",), (key,))
+        return query
 
     def shown(self, table: Table, row: Row | None, command: str = "select") -> Row | None:
         """Returns a whole row as the role sees it, or None if the policies for `command` hide it."""

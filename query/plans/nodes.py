@@ -101,6 +101,11 @@ class NodeBuilder:
         return plan.Join(plan.JoinKind.LEFT if keeps_left else plan.JoinKind.INNER, left, right, condition)
 
     @staticmethod
+    def unnest(left: plan.Node, elements: plan.Expression, element: plan.Column) -> plan.Node:
+        """Each row once for each of the `elements` of an array that it has."""
+        return plan.Join(plan.JoinKind.CROSS, left, plan.TableFunction("unnest", (elements,), (element,)), None, True)
+
+    @staticmethod
     def distinct_on(node: plan.Node, on: Sequence[plan.Expression], order: Sequence[plan.SortKey]) -> plan.Node:
         """Of the rows with equal values in `on`, the first in the order."""
         return plan.Distinct(node, outputs(node), tuple(on), tuple(order))

@@ -7,7 +7,6 @@ unique checks that none is left. Here the first step already does both, so the o
 from __future__ import annotations
 
 from collections.abc import Mapping
-from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -25,11 +24,9 @@ from phantomdb.frontends.document.errors import (
 from phantomdb.frontends.document.indexes.labels import is_search_index, label_of
 from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.tables import DocumentTable, document_table, is_of_id
-from phantomdb.query.catalog.collections import replace_index
-from phantomdb.query.catalog.constraints import set_expiry
 from phantomdb.query.catalog.objects import IndexState
-from phantomdb.query.catalog.work import Change
 from phantomdb.query.errors import UniqueViolation
+from phantomdb.query.sessions.ddl import Definitions
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
@@ -61,11 +58,11 @@ def change(session: Session, rows: RowTransaction, table: Table, given: object) 
         seconds = _seconds(old, options["expireAfterSeconds"])
         answer |= {} if old.ttl_s is None else {"expireAfterSeconds_old": int(old.ttl_s)}
         answer |= {"expireAfterSeconds_new": seconds}
-        session.define(rows, lambda catalog: Change(set_expiry(catalog, table.id, old.name, float(seconds))))
+        Definitions(session, rows).set_expiry(table.id, old.name, float(seconds))
         old, new = replace(old, ttl_s=float(seconds)), replace(new, ttl_s=float(seconds))
     if new != old:
         try:
-            session.define(rows, partial(replace_index, table=table.id, index=new))
+            Definitions(session, rows).replace_index(table.id, new)
         except UniqueViolation as error:
             raise CannotConvertIndexToUnique(f"{CannotConvertIndexToUnique.advice}: {error.detail}") from error
     if new.is_hidden != old.is_hidden:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
-from functools import partial
 from typing import TYPE_CHECKING
 
 from bson.json_util import RELAXED_JSON_OPTIONS, dumps, loads
@@ -19,12 +18,9 @@ from phantomdb.frontends.document.indexes.definitions import id_definition
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.names import create, find, find_view, is_listed, pipeline_of, schemas
 from phantomdb.frontends.document.storage.tables import default_locale, document_table, is_of_id
-from phantomdb.query.catalog.alteration import set_validator
-from phantomdb.query.catalog.collections import set_cap, set_validation
-from phantomdb.query.catalog.constraints import create_index, drop_index
 from phantomdb.query.catalog.objects import PipelineView, Table
-from phantomdb.query.catalog.work import Change
 from phantomdb.query.roles import Role
+from phantomdb.query.sessions.ddl import Definitions
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
@@ -136,12 +132,12 @@ def _are_same(options: Document, others: Document) -> bool:
 def _create_table(session: Session, rows: RowTransaction, name: str, wanted: Document, locale: str) -> None:
     table = create(session, rows, name, _text(wanted["validator"]) if "validator" in wanted else "")
     if locale:
-        session.define(rows, lambda catalog: create_index(catalog, table.id, id_definition(table, locale)))
+        Definitions(session, rows).create_index(table.id, id_definition(table, locale))
     level, action = wanted.get("validationLevel", ""), wanted.get("validationAction", "")
     if level or action:
-        session.define(rows, partial(set_validation, table=table.id, level=level, action=action))
+        Definitions(session, rows).set_validation(table.id, level, action)
     if "capped" in wanted:
-        session.define(rows, partial(set_cap, table=table.id, size=wanted["size"], count=wanted.get("max", 0)))
+        Definitions(session, rows).set_cap(table.id, wanted["size"], wanted.get("max", 0))
 
 
 def _validation(options: Mapping[str, object]) -> Document:
@@ -209,7 +205,7 @@ def _change_table(session: Session, rows: RowTransaction, table: Table, options:
             raise InvalidOptions("Collection must be capped.")
         size = _cap_size("cappedSize", options.get("cappedSize", table.cap.size))
         count = _cap_count("cappedMax", options["cappedMax"]) if "cappedMax" in options else table.cap.count
-        session.define(rows, partial(set_cap, table=table.id, size=size, count=count))
+        Definitions(session, rows).set_cap(table.id, size, count)
     if "index" in options:
         return indexes.change(session, rows, rows.catalog.table(table.id), options["index"])
     return {}
@@ -225,13 +221,10 @@ def _change_validation(rows: RowTransaction, table: Table, options: Mapping[str,
         "validationAction": table.validation_action or _ACTIONS[0],
     }
     wanted = _validation({**present, **options})
-
-    def changed(catalog: Catalog) -> Change:
-        if "validator" in wanted:
-            catalog = set_validator(catalog, table.id, _text(wanted["validator"]) if wanted["validator"] else "")
-        return set_validation(catalog, table.id, wanted["validationLevel"], wanted["validationAction"])
-
-    session.define(rows, changed)
+    validator = None if "validator" not in wanted else _text(wanted["validator"]) if wanted["validator"] else ""
+    Definitions(session, rows).set_validation(
+        table.id, wanted["validationLevel"], wanted["validationAction"], validator
+    )
 
 
 def run_convert(session: Session, command: Mapping[str, object]) -> Document:
@@ -249,8 +242,8 @@ def run_convert(session: Session, command: Mapping[str, object]) -> Document:
             raise InvalidOptions(f"{name} is a SQL table, which cannot be capped")
         for index in table.indexes:
             if not is_of_id(index, table):
-                session.define(rows, partial(drop_index, table=table.id, name=index.name))
-        session.define(rows, partial(set_cap, table=table.id, size=size, count=0))
+                Definitions(session, rows).drop_index(table.id, index.name)
+        Definitions(session, rows).set_cap(table.id, size, 0)
         capped = document_table(session.engine, rows.catalog.table(table.id))
         RowDocuments(rows.unguarded, session.engine, capped).fit_to_cap(is_logged=table.cap is not None)
         if table.cap is None:

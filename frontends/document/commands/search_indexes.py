@@ -19,7 +19,7 @@ from phantomdb.frontends.document.indexes.labels import SEARCH, TEXT, Label
 from phantomdb.frontends.document.search.arguments import members, one_or_more
 from phantomdb.frontends.document.search.indexes import described, labelled
 from phantomdb.frontends.document.storage.names import create, table_in
-from phantomdb.query.catalog.constraints import create_index, drop_index
+from phantomdb.query.sessions.ddl import Definitions
 from phantomdb.query.support.library_contents import require_library
 
 if TYPE_CHECKING:
@@ -103,7 +103,7 @@ def _add(session: Session, rows: RowTransaction, table: Table, index: Document, 
 
     label, new = definitions(table, index["type"], index["name"], definition)
     for one in () if label in labelled(table) else new:
-        session.define(rows, partial(create_index, table=table.id, definition=one))
+        Definitions(session, rows).create_index(table.id, one)
     return label
 
 
@@ -113,7 +113,7 @@ def _drop(session: Session, options: Document, kept: Label | None, rows: RowTran
     for label, indexes in found.items() if kept is None or kept in found else ():
         if label.type != TEXT and label.name == name and label != kept:
             for index in indexes:
-                session.define(rows, partial(drop_index, table=table.id, name=index.name))
+                Definitions(session, rows).drop_index(table.id, index.name)
     return {}
 
 

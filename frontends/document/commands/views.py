@@ -23,9 +23,8 @@ from phantomdb.frontends.document.errors import (
 from phantomdb.frontends.document.pipelines import VIEW_DEPTH_MAX, Aggregation
 from phantomdb.frontends.document.stages.base import LAST_ONLY, Pipeline, check_stages
 from phantomdb.frontends.document.storage import names
-from phantomdb.query.catalog.collections import create_pipeline_view
 from phantomdb.query.catalog.objects import Table
-from phantomdb.query.catalog.work import Change
+from phantomdb.query.sessions.ddl import Definitions
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
@@ -42,13 +41,12 @@ def checked_source(value: object) -> str:
 
 def create(session: Session, rows: RowTransaction, name: str, source: str, pipeline: Pipeline, locale: str) -> None:
     schema, encoded = names.schema_to_create_in(session, rows.catalog), _encoded(session, source, pipeline, locale)
-    new = partial(create_pipeline_view, schema=schema, name=name, source=source, pipeline=encoded, collation=locale)
-    session.define(rows, lambda catalog: _checked(session, new(catalog)))
+    Definitions(session, rows, check=partial(_check, session)).create_view(schema, name, source, encoded, locale)
 
 
 def change(session: Session, rows: RowTransaction, view: PipelineView, source: str, pipeline: Pipeline) -> None:
     new = replace(view, source=source, pipeline=_encoded(session, source, pipeline, view.collation))
-    session.define(rows, lambda catalog: _checked(session, Change(catalog.with_object(new))))
+    Definitions(session, rows, check=partial(_check, session)).replace_view(new)
 
 
 def is_listed(session: Session, catalog: Catalog, view: PipelineView) -> bool:
@@ -75,9 +73,9 @@ def _encoded(session: Session, source: str, pipeline: Pipeline, locale: str) -> 
     return values.encode(pipeline)
 
 
-def _checked(session: Session, change: Change) -> Change:
-    """The change, if afterwards no view reads itself, a view of another collation, or too deep a pile of views."""
-    catalog, depths = change.catalog, dict[str, int]()
+def _check(session: Session, catalog: Catalog) -> None:
+    """Raises an error if a view reads itself, a view of another collation, or too deep a pile of views."""
+    depths: dict[str, int] = {}
 
     def depth_of(view: PipelineView, above: tuple[str, ...]) -> int:
         if view.name in above:
@@ -96,7 +94,6 @@ def _checked(session: Session, change: Change) -> Change:
     for schema in names.schemas(session, catalog):
         for view in catalog.pipeline_views(schema):
             depth_of(view, ())
-    return change
 
 
 def _collections_in(pipeline: Pipeline) -> Iterator[str]:

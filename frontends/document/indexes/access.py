@@ -2,7 +2,7 @@
 
     {"city": "Rome", "age": {"$gt": 30}}  sort age      index (city, age)      1 equal, low bound, in order
 
-The core's planner chooses the index (planning/access.py): this module turns conjuncts of a filter into its terms, and
+The core's planner chooses the index (planning/comparisons.py): this module turns conjuncts into its terms, and
 its answer into ranges of keys. The whole filter tests each document again, so a range may be too wide, but never too
 narrow. An index that has arrays (EntryLayout.has_arrays) has several entries for a document: then a range has only one
 bound, and no order.
@@ -29,30 +29,24 @@ from phantomdb.frontends.document.scores import TEXT_SCORE, is_meta, not_availab
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.storage.tables import DocumentTable
 from phantomdb.query.catalog.keys import ROWS_PREFIX
-from phantomdb.query.catalog.objects import ColumnStatistics, Index, Table
-from phantomdb.query.executors.rows.parts import ROW_COST, SORT_COST
-from phantomdb.query.indexes.access import ENTRY_COST, START_COST, Access, Statistics
+from phantomdb.query.catalog.objects import Index, Table
+from phantomdb.query.executors.rows.parts import SORT_COST
+from phantomdb.query.indexes.access import Access, Statistics
 from phantomdb.query.indexes.keys import ByteRange, OrderedKeys
 from phantomdb.query.indexes.layout import IndexLayout as EntryLayout
-from phantomdb.query.indexes.selectivity import fraction_of
-from phantomdb.query.indexes.terms import Choice, KeyTerm
-from phantomdb.query.planning.access import candidates_for_terms
-from phantomdb.query.plans import plan
-from phantomdb.query.values import ANY
+from phantomdb.query.planning.comparisons import Comparison, candidates_of
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.frontends.document.arguments import Hint, IndexKeys
+    from phantomdb.query.planning.comparisons import Candidate
 
 Sort = Sequence[tuple[str, int]]
 _OPERATORS = {"eq": "=", "missing": "=", "in": "=", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}
 _DENIED = {"lt": ">=", "lte": ">", "gt": "<=", "gte": "<"}
 MAX_RANGES = 100_000  # of $in; more become one scan
-RANGE_COST = 10.0  # of starting another range, in documents read in key order
-MOST_ALIKE = 8  # values of one path that are compared to find the rarest
 MOST_PROBED = 8  # ranges that are mostly empty, and are looked into so that the others keep their order
 COUNTED = 100  # entries of an index at most, to compare several indexes
-MOST_SHARE, LEAST_SHARE = 0.1, 0.001  # of the documents that a condition is assumed to match
 NATURAL = "$natural"
 
 
@@ -73,26 +67,6 @@ class AccessPath(Struct):
     def describe(self, table: Table) -> str:
         """One line."""
         return " or ".join(part.describe(table) for part in self.parts) or (self.planned or Access()).describe(table)
-
-
-class _Candidate(Struct):
-    """An access path by the planner, for a shape of filter and sort. `share`: of the documents it reads, those that
-    match."""
-
-    access: Access
-    is_reverse: bool | None  # the direction that gives the order; None: none does
-    share: float
-
-    def cost(self, read_count: float, match_count: float, limit: int, sorts: bool) -> float:
-        """The cost, in documents read in key order, of reading `read_count` documents of which at most `match_count`
-        match; `sorts`: these must be sorted afterwards."""
-        each = ROW_COST + (1.0 if self.access.index is None else 1.0 + ENTRY_COST)
-        begun = START_COST + RANGE_COST * (math.prod(len(choice.items) for choice in self.access.choices) - 1)
-        cost = begun + read_count * each
-        share = min(self.share, max(match_count, 1.0) / max(read_count, 1.0))
-        if sorts:
-            return cost + SORT_COST * share * read_count
-        return min(cost, START_COST + each * limit / share) if limit else cost
 
 
 def choose(
@@ -194,7 +168,7 @@ def _single(
     """Returns the cheapest access path by one index, its cost, and an upper bound of the matches. `most` is a bound
     that the caller has already."""
     shape: Hashable = None
-    choices: list[_Candidate] | None = None
+    choices: list[Candidate] | None = None
     if hint is None and not table.has_partial_indexes:
         shape = (
             *map(_shape, filter_.conjuncts),
@@ -231,7 +205,7 @@ def _shape(conjunct: Conjunct) -> Hashable:
     return conjunct.path, conjunct.operator, conjunct.denies, magnitude
 
 
-def _read_count(table: DocumentTable, choice: _Candidate, access_path: AccessPath, statistics: Statistics) -> float:
+def _read_count(table: DocumentTable, choice: Candidate, access_path: AccessPath, statistics: Statistics) -> float:
     """How many documents an access path reads: counted if they are few, else estimated."""
     if access_path.planned is None or access_path.planned.is_everything:
         return statistics.row_count
@@ -249,63 +223,20 @@ def _read_count(table: DocumentTable, choice: _Candidate, access_path: AccessPat
 # -------------------------------------------------------------------- the choice
 
 
-class _ColumnStatistics:
-    """Statistics of columns without those of fields, which would need a sample: entries of indexes are counted
-    instead."""
-
-    def __init__(self, statistics: Statistics) -> None:
-        self._statistics, self.row_count = statistics, statistics.row_count
-
-    def column(self, number: int, path: tuple[str | int, ...] = ()) -> ColumnStatistics | None:
-        return None if path else self._statistics.column(number)
-
-
 def _choices(
     table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Hint | Index, statistics: Statistics
-) -> list[_Candidate]:
+) -> list[Candidate]:
     """The cheapest access path, or several if the values decide."""
-    statistics = _ColumnStatistics(statistics)
-    conditions: list[plan.Expression] = [plan.Parameter(ANY, at) for at in range(len(filter_.conjuncts))]
-    terms = []
-    for at, (conjunct, condition) in enumerate(zip(filter_.conjuncts, conditions, strict=True)):
-        if conjunct.operator == "exists" or (conjunct.denies and not table.table.is_flexible):
-            continue
-        if (field_column := table.field_column(conjunct.path)) is not None:
-            value: plan.Expression = plan.Parameter(field_column.type, at)
-            if conjunct.operator == "in":
-                value = Choice(field_column.type, (value,) * len(conjunct.value))
-            column = plan.Column(field_column.type, field_column.column)
-            operator = (_DENIED if conjunct.denies else _OPERATORS)[conjunct.operator]
-            terms.append(KeyTerm(condition, column, operator, value, field_column.path, exact=False))
-
-    def implies(index: Index) -> list[plan.Expression] | None:
-        return [] if table.covers(index, filter_) else None
-
-    accesses = candidates_for_terms(table.table, terms, conditions, implies, statistics)
-    seen: set[Hashable] = set()
-    alike: list[KeyTerm] = []  # if one path must have two values, either may be rare
-    for term in terms:
-        if term.operator == "=" and len(alike) < MOST_ALIKE:
-            if (term.side, term.path) in seen:
-                alike.append(term)
-            seen.add((term.side, term.path))
-    for term in alike:
-        candidates = candidates_for_terms(table.table, [term, *terms], conditions, implies, statistics)
-        accesses += [access for access in candidates if any(value is term.value for value in access.equal)]
-    for index in table.table.stored_indexes:  # a whole index, for its order
-        if (
-            index.serves_reads
-            and (sort or hint is not None)
-            and implies(index) is not None
-            and not any(access.index == index for access in accesses)
-        ):
-            accesses.append(Access(index, read_rows=statistics.row_count, is_once=not index.is_multi_key))
-    if not accesses[0].is_everything:  # a scan may be cheaper than many keys
-        accesses.append(Access(read_rows=statistics.row_count))
-    choices = [
-        _Candidate(access, _direction(table, access, sort), _share(access, terms, conditions, statistics))
-        for access in accesses
-    ]
+    comparisons = [_comparison(table, conjunct) for conjunct in filter_.conjuncts]
+    choices = candidates_of(
+        table.table,
+        comparisons,
+        lambda index: table.covers(index, filter_),
+        statistics,
+        wants_order=bool(sort) or hint is not None,
+    )
+    for choice in choices:
+        choice.is_reverse = _direction(table, choice.access, sort)
     if hint is not None:
         choices = [choice for choice in choices if _is_hinted(table, choice.access.index, hint)]
         if not choices:
@@ -325,20 +256,13 @@ def _choices(
     return [choice for choice in choices if choice is best or choice.access.index is None or choice in useful]
 
 
-def _share(
-    access: Access, terms: Sequence[KeyTerm], conditions: Sequence[plan.Expression], statistics: Statistics
-) -> float:
-    """The share of the documents read that match, by the conditions that the index does not serve. Each is assumed to
-    match few documents, whatever the statistics say: with a limit, the search may have to read everything."""
-    bounds = [bound.expression for bound in (access.low, access.high) if bound is not None]
-    served_by = {id(value) for value in (*access.equal, *bounds)}
-    by_condition = {id(term.condition): term for term in terms}
-    share = 1.0
-    for condition in conditions:
-        term = by_condition.get(id(condition))
-        if term is None or id(term.value) not in served_by:
-            share *= MOST_SHARE if term is None else min(MOST_SHARE, fraction_of(term, statistics.column))
-    return max(share, LEAST_SHARE)
+def _comparison(table: DocumentTable, conjunct: Conjunct) -> Comparison | None:
+    if conjunct.operator == "exists" or (conjunct.denies and not table.table.is_flexible):
+        return None
+    if (field_column := table.field_column(conjunct.path)) is None:
+        return None
+    operator = (_DENIED if conjunct.denies else _OPERATORS)[conjunct.operator]
+    return Comparison(*field_column, operator, len(conjunct.value) if conjunct.operator == "in" else None)
 
 
 def _is_hinted(table: DocumentTable, index: Index | None, hint: IndexKeys | Index) -> bool:
@@ -371,25 +295,25 @@ def _direction(table: DocumentTable, access: Access, sort: Sort) -> bool | None:
 
 
 def _access_path(
-    core: TransactionCore, table: DocumentTable, choice: _Candidate, conjuncts: Sequence[Conjunct], sort: Sort
+    core: TransactionCore, table: DocumentTable, choice: Candidate, conjuncts: Sequence[Conjunct], sort: Sort
 ) -> AccessPath:
     access, layout, is_sorted = choice.access, table.layout, bool(sort)
     equal: list[Sequence[object]] = []
     count, has_lists = 1, False
-    for value in access.equal:
-        if isinstance(value, Choice):
-            alternatives, has_lists = _conjunct(value.items[0], conjuncts).value if value.items else (), True
+    for at in choice.equal:
+        if at is None or conjuncts[at].operator == "in":
+            alternatives, has_lists = () if at is None else conjuncts[at].value, True
         else:
-            alternatives = (_conjunct(value, conjuncts).value,)
+            alternatives = (conjuncts[at].value,)
         equal.append(alternatives)
         count *= len(alternatives)
     if has_lists:
-        access = replace(access, equal=[_as_long(value, conjuncts) for value in access.equal])
+        access = choice.with_lengths(list(map(len, equal)))
     index = None if access.index is None else layout.index(access.index.id)
     keys = layout.keys if index is None else index.keys
     has_arrays = False
-    lower = None if access.low is None else _conjunct(access.low.expression, conjuncts)
-    upper = None if access.high is None else _conjunct(access.high.expression, conjuncts)
+    lower = None if choice.low is None else conjuncts[choice.low]
+    upper = None if choice.high is None else conjuncts[choice.high]
     low, high = None if lower is None else lower.value, None if upper is None else upper.value
     denied = [bound for bound in (lower, upper) if bound is not None and bound.denies]
     if index is not None and not access.is_once:
@@ -444,20 +368,6 @@ def _ties(core: TransactionCore, table: DocumentTable, access: Access, keys: Ord
 
 def _has_keys(core: TransactionCore, within: ByteRange) -> bool:
     return next(iter(TransactionKeySpace(core, ROWS_PREFIX).scan(*within, False, 1)), None) is not None
-
-
-def _as_long(value: plan.Expression, conjuncts: Sequence[Conjunct]) -> plan.Expression:
-    """A Choice with as many items as the list of this call."""
-    if not isinstance(value, Choice) or not value.items:
-        return value
-    parameter = value.items[0]
-    assert isinstance(parameter, plan.Parameter)
-    return replace(value, items=(parameter,) * len(conjuncts[parameter.index].value))
-
-
-def _conjunct(expression: plan.Expression, conjuncts: Sequence[Conjunct]) -> Conjunct:
-    assert isinstance(expression, plan.Parameter)
-    return conjuncts[expression.index]
 
 
 def _common(some: Sequence[ByteRange], others: Sequence[ByteRange]) -> list[ByteRange]:

@@ -151,7 +151,7 @@ def _query(stages: Stages, rows: StageRows) -> tuple[plan.Query, Callable[[Seque
     read = _reader(stages, rows.origin, items)
     ordered = rows.ordered()
     columns = tuple(item.column for item in items)
-    return plan.Query(plan.Project(ordered, tuple(items)), tuple(column.name for column in columns), columns), read
+    return plan.Query(stages.builder.project(ordered, items), tuple(column.name for column in columns), columns), read
 
 
 def _reader(stages: Stages, binding: Binding | None, items: list[plan.Item]) -> Callable[[Sequence[Any]], Any]:

@@ -77,7 +77,7 @@ class StageRows(Struct, frozen=True):
             node = plan.Sort(node, (*self.order, *(self.ties or ())))
         if self.count is not None or self.offset:
             count = None if self.count is None else plan.Literal(BIGINT, self.count)
-            node = plan.Limit(node, count, plan.Literal(BIGINT, self.offset))
+            node = Builder.limit(node, count, plan.Literal(BIGINT, self.offset))
         return node
 
     def apply_limits(self) -> StageRows:
@@ -101,16 +101,13 @@ class Stages:
         self, table: Table, inferred: KnownFields, row_key: plan.Column | None = None
     ) -> tuple[plan.Node, Binding]:
         """All rows of a table, and their documents."""
-        columns = [
-            plan.ScanColumn(self.builder.column(column.type, column.name), column.id) for column in table.columns
-        ]
+        columns = [self.builder.column(column.type, column.name) for column in table.columns]
         if table.is_flexible:
-            document: Binding = StoredObject(columns[0].column, columns[1].column, inferred, self._mixed)
+            document: Binding = StoredObject(columns[0], columns[1], inferred, self._mixed)
         else:
-            document = self.semantics.row(table, [item.column for item in columns])
-        if row_key is not None:
-            columns.append(plan.ScanColumn(row_key, plan.ROW_KEY))
-        return plan.Scan(table.id, tuple(columns)), document
+            document = self.semantics.row(table, columns)
+        by_id = {stored.id: column for stored, column in zip(table.columns, columns, strict=True)}
+        return self.builder.scan(table.id, by_id if row_key is None else by_id | {plan.ROW_KEY: row_key}), document
 
     def longest(self, pipeline: Pipeline) -> tuple[StageRows, int]:
         """Returns the rows after the longest sequence of stages that a plan can run, and the number of these stages."""
@@ -143,7 +140,7 @@ class Stages:
 
     def match(self, rows: StageRows, argument: Any) -> StageRows:
         condition = self.filter(rows, argument)
-        return rows if condition is None else replace(rows, node=plan.Filter(rows.node, condition))
+        return rows if condition is None else replace(rows, node=self.builder.filter(rows.node, condition))
 
     def filter(self, rows: StageRows, filter_: Mapping[str, Any]) -> plan.Expression | None:
         conditions: list[plan.Expression | None] = []
@@ -268,8 +265,8 @@ class Stages:
             raise NotPlanned
         condition = self.semantics.call("is not distinct from", matches.local.expression, other.expression)
         if keeps_empty:
-            return plan.Join(plan.JoinKind.LEFT, left, right, condition), _perhaps_missing(foreign)
-        return plan.Join(plan.JoinKind.INNER, left, right, condition), foreign
+            return self.builder.join(left, right, condition, keeps_left=True), _perhaps_missing(foreign)
+        return self.builder.join(left, right, condition), foreign
 
     def _elements(self, left: plan.Node, stored: StoredObject) -> tuple[plan.Node, Binding]:
         inferred = stored.inferred.find(*stored.path)
@@ -277,8 +274,7 @@ class Stages:
             raise NotPlanned
         column = self.builder.column(inferred.type.element, stored.path[-1])
         elements = plan.Field(array(inferred.type.element), stored.fields, stored.path, EXACT)
-        right = plan.TableFunction("unnest", (elements,), (column,))
-        return plan.Join(plan.JoinKind.CROSS, left, right, None, True), Value(column, Absence.NULL)
+        return self.builder.unnest(left, elements, column), Value(column, Absence.NULL)
 
     # ---------------------------------------------------------------- $group, $count
 
@@ -329,9 +325,9 @@ class Stages:
         self, node: plan.Node, keys: tuple[plan.Item, ...], aggregates: Aggregates, shape: ObjectShape
     ) -> StageRows:
         total = None if keys else aggregates.column("count")
-        aggregate: plan.Node = plan.Aggregate(node, keys, tuple(aggregates.items))
+        aggregate = self.builder.group(node, keys, aggregates.items)
         if total is not None:  # without documents there is no group
-            aggregate = plan.Filter(aggregate, self.semantics.call(">", total, plan.Literal(BIGINT, 0)))
+            aggregate = self.builder.filter(aggregate, self.semantics.call(">", total, plan.Literal(BIGINT, 0)))
         return StageRows(
             aggregate,
             shape,

@@ -8,13 +8,10 @@ one can be better. So a $limit reads few documents either way.
 from __future__ import annotations
 
 import heapq
-from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from fnmatch import fnmatchcase
-from functools import reduce
-from operator import and_
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document.commands.arguments import integer, one_of
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text
@@ -22,11 +19,8 @@ from phantomdb.frontends.document.indexes.labels import SEARCH
 from phantomdb.frontends.document.scores import SEARCH_SCORE, scored
 from phantomdb.frontends.document.search.arguments import factor, members, one_or_more, text_of
 from phantomdb.frontends.document.search.indexes import search_index
-from phantomdb.query.library._ext.search.bm25 import ScoredTerm
-from phantomdb.query.library.indexes.text.analyzers import analyzer
-from phantomdb.query.library.indexes.text.documents import TextMapping
 from phantomdb.query.library.indexes.text.paths import TextLists
-from phantomdb.query.library.indexes.text.selections import AllOf, AnyOf, Selection, Word
+from phantomdb.query.library.indexes.text.queries import ScoredQuery
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.filters.compiler import Filter
@@ -36,35 +30,10 @@ if TYPE_CHECKING:
 
 _OPERATORS = ("text", "phrase", "compound")
 _CLAUSES = ("must", "filter", "should", "mustNot")
-_Terms = dict[Word, ScoredTerm]
 _ROUNDING = 1 + 1e-12  # a score adds its terms in another order than its bound does
 
 
-class _Analysed(dict[str, dict[bytes, set[tuple[int, int]]]]):
-    """A document by path and lexeme: the numbers of each string and word that has it. A path is analysed on demand."""
-
-    def __init__(self, mapping: TextMapping, document: Document) -> None:
-        self._texts = list(mapping.texts(document))
-
-    def __missing__(self, wanted: str) -> dict[bytes, set[tuple[int, int]]]:
-        places = self[wanted] = defaultdict(set)
-        for string, (path, name, text) in enumerate(self._texts):
-            for lexeme, word in analyzer(name)(text) if path == wanted else ():
-                places[lexeme].add((string, word))
-        return places
-
-
-class _Query(NamedTuple):
-    """An operator over the lists of an index."""
-
-    rows: Selection  # that may match
-    words: list[Word]
-    score: Callable[[_Analysed, _Terms], float | None]  # None: the document does not match
-    is_exact: bool  # all `rows` match, and their score is the sum over the words
-    is_any: bool  # and they are all rows that have one of the words
-
-
-_Operator = Callable[[TextLists], _Query]
+_Operator = Callable[[TextLists], ScoredQuery]
 
 
 class Search:
@@ -97,15 +66,15 @@ class Search:
                 yield from _rescored(found, query, lists)
 
 
-def _rescored(found: Iterable[tuple[float, Match]], query: _Query, lists: TextLists) -> Iterator[Document]:
+def _rescored(found: Iterable[tuple[float, Match]], query: ScoredQuery, lists: TextLists) -> Iterator[Document]:
     """Yields the documents by their exact scores, the best first. `found` has them sorted by minus an upper bound of
     their score."""
-    terms = lists.terms(query.words)
+    score_of = query.scorer(lists)
     waiting: list[tuple[float, bytes, Document]] = []
     for bound, match in found:
         while waiting and waiting[0][0] <= bound * _ROUNDING:
             yield heapq.heappop(waiting)[2]
-        if (score := query.score(_Analysed(lists.mapping, match.document), terms)) is not None:
+        if (score := score_of(match.document)) is not None:
             heapq.heappush(waiting, (-score, match.row_key, scored(match.document, SEARCH_SCORE, score)))
     yield from (document for _, _, document in sorted(waiting))
 
@@ -144,11 +113,13 @@ def _words(name: str, argument: object, boost: float) -> _Operator:
             patterns.append(pattern.replace("[", "[[]").replace("?", "[?]"))
     boost *= _boost(options)
 
-    def over(lists: TextLists) -> _Query:
+    def over(lists: TextLists) -> ScoredQuery:
         paths = [path for path in named if path in lists.mapping.fields or any(lists.mapping.dynamic.values())]
         paths += [path for pattern in patterns for path in lists.paths() if fnmatchcase(path, pattern)]
-        parts = [_in_field(lists, path, query, how, boost) for path in dict.fromkeys(paths) for query in queries]
-        return _combined([], parts, [], 1)
+        parts = [
+            ScoredQuery.in_field(lists, path, query, how, boost) for path in dict.fromkeys(paths) for query in queries
+        ]
+        return ScoredQuery.combined([], parts, [], 1)
 
     return over
 
@@ -166,52 +137,9 @@ def _compound(argument: object, boost: float) -> _Operator:
     if not (must or filters or should):
         raise CommandNotSupported("compound needs must, filter or should; mustNot alone is not supported")
     least = integer("minimumShouldMatch", options.get("minimumShouldMatch", 0), 0, len(should))
-    return lambda lists: _combined(
+    return lambda lists: ScoredQuery.combined(
         [clause(lists) for clause in must + filters],
         [clause(lists) for clause in should],
         [clause(lists) for clause in denied],
         least if must or filters else max(least, 1),
     )
-
-
-# -------------------------------------------------------------------- queries
-
-
-def _in_field(lists: TextLists, path: str, text: str, how: str, boost: float) -> _Query:
-    """The words of a text at one path. `how`: "any", "all", or "phrase"."""
-    lexemes = analyzer(lists.mapping.field(path).search_analyzer)(text)
-    words = [Word(path, lexeme, boost) for lexeme in dict(lexemes)]
-    is_any = how == "any" or len(lexemes) < 2
-    is_phrase = how == "phrase" and not is_any
-
-    def score(document: _Analysed, terms: _Terms) -> float | None:
-        places = document[path]
-        found = [word for word in words if word.lexeme in places]
-        if len(found) < (1 if is_any else len(words)):
-            return None
-        starts = ({(string, number - offset) for string, number in places[lexeme]} for lexeme, offset in lexemes)
-        if is_phrase and not reduce(and_, starts):
-            return None
-        length = sum(map(len, places.values()))
-        return sum([terms[word].score(len(places[word.lexeme]), length) for word in found]) if boost else 0.0
-
-    return _Query(AnyOf(words) if is_any else AllOf(words), words, score, not is_phrase, is_any)
-
-
-def _combined(must: Sequence[_Query], should: Sequence[_Query], denied: Sequence[_Query], least: int) -> _Query:
-    """All of `must`, at `least` so many of `should`, and none of `denied`."""
-    if len(should) == 1 and not (must or denied):
-        return should[0]
-
-    def score(document: _Analysed, terms: _Terms) -> float | None:
-        needed, optional, unwanted = (
-            [found for part in parts if (found := part.score(document, terms)) is not None]
-            for parts in (must, should, denied)
-        )
-        return None if len(needed) < len(must) or len(optional) < least or unwanted else sum(needed + optional)
-
-    sets = [part.rows for part in must] + ([AnyOf([part.rows for part in should])] if least else [])
-    rows = AllOf(sets, [part.rows for part in denied if part.is_exact])
-    is_exact = least <= 1 and all(part.is_any for part in should) and all(part.is_exact for part in (*must, *denied))
-    words = [word for part in (*must, *should) for word in part.words]
-    return _Query(rows, words, score, is_exact, is_exact and not (must or denied))

@@ -1,13 +1,7 @@
-"""$text: the documents that a text index finds, the best first.
-
-The score is the sum of BM25 over the words and the indexed fields, each field times its weight. The index answers
-words and their negations. Phrases, case and diacritics are tested on the documents, as in MongoDB, where a phrase is
-any part of an indexed string.
-"""
+"""$text: a filter as a search of words and phrases."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import TYPE_CHECKING
 from uuid import UUID
 
@@ -15,84 +9,23 @@ from bson import Int64, ObjectId
 
 from phantomdb.frontends.document.errors import ExpressionError
 from phantomdb.frontends.document.indexes.partial import has_all
-from phantomdb.query.library.indexes.text import analyzers
-from phantomdb.query.library.indexes.text.analyzers import lower_case, text_analyzer, without_diacritics
-from phantomdb.query.library.indexes.text.documents import key_word
 from phantomdb.query.library.indexes.text.paths import TextLists
-from phantomdb.query.library.indexes.text.selections import AllOf, AnyOf, Word
+from phantomdb.query.library.indexes.text.phrases import PhraseSearch
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.filters.compiler import Filter
     from phantomdb.frontends.document.storage.documents import Documents
-    from phantomdb.frontends.document.values import Document
     from phantomdb.query._ext.rows.index_search import EntryReader
     from phantomdb.query.catalog.objects import Index
 
 _KEY_VALUES = (int, Int64, str, bool, ObjectId, UUID)  # which are stored as they are given
 
 
-class TextSearch:
-    """One search for the $text of a filter."""
-
-    def __init__(self, reader: EntryReader, documents: Documents, index: Index, filter_: Filter) -> None:
-        assert filter_.text is not None
-        if not has_all(index, [], filter_.conjuncts):
-            raise ExpressionError(291, "the text index is partial: add its partialFilterExpression to the filter")
-        table, search = documents.table, documents.engine.placement.search
-        self._lists = TextLists(reader, table.layout.index(index.id), table.table, documents.has_policies, search)
-        self._query = query = filter_.text
-        self._mapping = mapping = self._lists.mapping
-        rules, _, language = mapping.default.analyzer.partition(".")
-        name = f"{rules}.{query.language or language}"
-        self._is_sensitive = query.keeps_case or query.keeps_diacritics
-        self._wanted, self._denied = self._as_written(name, query.words), self._as_written(name, query.denied_words)
-        self._phrases, self._denied_phrases = (
-            list(map(self._folded, phrases)) for phrases in (query.phrases, query.denied_phrases)
-        )
-        self._words = self._in_all_fields(name, query.words)
-        keys = [
-            key_word(item.path, item.value)
-            for item in filter_.conjuncts
-            if item.path in mapping.keys
-            and item.operator == "eq"
-            and not item.denies
-            and type(item.value) in _KEY_VALUES
-        ]
-        denied = [] if self._is_sensitive else self._in_all_fields(name, query.denied_words)
-        self._selection = AllOf([AnyOf(self._words), *keys], denied)
-        self.is_exact = not (self._is_sensitive or self._phrases or self._denied_phrases)  # all that may match do
-
-    def _in_all_fields(self, analyzer: str, text: str) -> list[Word]:
-        fields, lexemes = self._mapping.fields.items(), dict(analyzers.analyzer(analyzer)(text))
-        return [Word(path, lexeme, float(field.weight)) for lexeme in lexemes for path, field in fields]
-
-    def ranked(self) -> Iterable[tuple[float, bytes]]:
-        """Yields (minus the score, row key) of the documents that may match."""
-        return self._lists.ranked(self._words, self._selection)
-
-    def count(self) -> int:
-        """The number of these documents."""
-        return self._lists.count(self._selection)
-
-    def matches(self, document: Document) -> bool:
-        """Whether one of these documents does."""
-        if self.is_exact:
-            return True
-        texts = list(self._mapping.texts(document))
-        if self._is_sensitive:
-            lexemes = {lexeme for _, name, text in texts for lexeme in self._as_written(name, text)}
-            if lexemes.isdisjoint(self._wanted) or not lexemes.isdisjoint(self._denied):
-                return False
-        whole = '"'.join([self._folded(text) for _, _, text in texts])  # no phrase has a quote, so none spans two
-        return all(map(whole.__contains__, self._phrases)) and not any(map(whole.__contains__, self._denied_phrases))
-
-    def _as_written(self, name: str, text: str) -> set[bytes]:
-        """The lexemes of a text in the language of an analyzer, with case and diacritics as the search wants them."""
-        query, language = self._query, name.partition(".")[2]
-        analyse = text_analyzer(language, keeps_case=query.keeps_case, keeps_diacritics=query.keeps_diacritics)
-        return {lexeme for lexeme, _ in analyse(text)}
-
-    def _folded(self, text: str) -> str:
-        """A text as phrases are compared. To Unicode and MongoDB, ` and ^ are diacritics, too."""
-        text = text if self._query.keeps_case else lower_case(text)
-        return text if self._query.keeps_diacritics else without_diacritics(text).replace("`", "").replace("^", "")
+def text_search(reader: EntryReader, documents: Documents, index: Index, filter_: Filter) -> PhraseSearch:
+    assert filter_.text is not None
+    if not has_all(index, [], filter_.conjuncts):
+        raise ExpressionError(291, "the text index is partial: add its partialFilterExpression to the filter")
+    table, search = documents.table, documents.engine.placement.search
+    lists = TextLists(reader, table.layout.index(index.id), table.table, documents.has_policies, search)
+    plain = [one for one in filter_.conjuncts if one.operator == "eq" and not one.denies]
+    return PhraseSearch(lists, filter_.text, [(one.path, one.value) for one in plain if type(one.value) in _KEY_VALUES])

@@ -21,12 +21,8 @@ from phantomdb.frontends.document.search.arguments import members, object_of, te
 from phantomdb.frontends.document.search.indexes import search_index
 from phantomdb.frontends.document.sorting import Descending
 from phantomdb.frontends.document.values import Document, stored
-from phantomdb.query.indexes.conditions import Condition
-from phantomdb.query.indexes.method import Search
-from phantomdb.query.indexes.registry import method_of
-from phantomdb.query.library.types.vectors.data_types import Halfvec, Vector
-from phantomdb.query.library.types.vectors.documents import vector_at, vector_of
-from phantomdb.query.plans import plan
+from phantomdb.query.library.indexes.vectors.nearest import NearestSearch
+from phantomdb.query.library.types.vectors.documents import vector_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.expressions.base import Variables
@@ -34,11 +30,11 @@ if TYPE_CHECKING:
     from phantomdb.query.catalog.objects import Index, Table
 
 CANDIDATES_MAX = 10_000
-# By the operator that an index ranks by: its function, and Atlas's score for its result.
-_MEASURES: dict[str, tuple[Callable[[bytes, bytes], float], Callable[[float], float]]] = {
-    "<=>": (Vector.values.cosine_distance, lambda distance: 1 - distance / 2),
-    "<#>": (Vector.values.negative_inner_product, lambda distance: (1 - distance) / 2),
-    "<->": (Vector.values.l2_distance, lambda distance: 1 / (1 + distance)),
+# By the operator that an index ranks by: Atlas's score for a distance.
+_SCORES: dict[str, Callable[[float], float]] = {
+    "<=>": lambda distance: 1 - distance / 2,
+    "<#>": lambda distance: (1 - distance) / 2,
+    "<->": lambda distance: 1 / (1 + distance),
 }
 
 
@@ -64,26 +60,21 @@ class VectorSearch:
         """Yields the nearest documents that also match a later filter, the nearest first."""
         table, query = documents.table.table, self._query
         index = self._index(table)
-        method = method_of(index, table)
-        (part,) = parts = method.parts(index, table)
-        operator = part.operator_class.operator
-        if len(query) // 4 != part.type.length:
+        search = NearestSearch(table, index, query)
+        if len(query) // 4 != search.dimensions:
             raise BadValue(
-                f"vector field is indexed with {part.type.length} dimensions but queried with {len(query) // 4}"
+                f"vector field is indexed with {search.dimensions} dimensions but queried with {len(query) // 4}"
             )
-        if operator == "<=>" and not Vector.values.norm(query):
+        if not search.has_distances:
             raise BadValue("Cosine similarity cannot be calculated against a zero vector")
         found: Iterable[tuple[float, Match]]
         with closing(documents.entry_reader(index)) as reader:
             if self._is_exact or documents.few_keys(self._filter) is not None:
                 found = ((-math.inf, match) for match in documents.find(self._filter))
             else:
-                value = Halfvec.values.of_reals(query) if part.type.name == Halfvec.name else query
-                order = Search(Condition(0, operator, (plan.Literal(part.type, None),), part.expression), [value])
-                searcher = documents.engine.placement.search(method, index, table) or method
-                ranking = searcher.ranked(reader, documents.table.layout.index(index.id).keys, parts, order, ())
-                found = documents.read_ranked(ranking.rows, self._filter, None)
-            best = self._best(found, operator)
+                ranking = search.ranked(documents.engine, reader, documents.table.layout.index(index.id).keys)
+                found = documents.read_ranked(ranking, self._filter, None)
+            best = self._best(found, search)
         return iter(best) if filter_.tree == TRUE else filter(filter_.matches, best)
 
     def _index(self, table: Table) -> Index:
@@ -92,16 +83,15 @@ class VectorSearch:
                 return index
         raise BadValue(f"$vectorSearch: {self._path} is not indexed as a vector in {self._name!r}")
 
-    def _best(self, found: Iterable[tuple[float, Match]], operator: str) -> list[Document]:
+    def _best(self, found: Iterable[tuple[float, Match]], search: NearestSearch) -> list[Document]:
         """Picks the nearest documents from `found`, which is sorted by a lower bound of their distance. Of equally near
         ones the least _id wins."""
-        measure, score_of = _MEASURES[operator]
+        score_of = _SCORES[search.operator]
         best: list[tuple[float, Descending, Document]] = []  # a heap with the worst on top
         for count, (bound, match) in enumerate(found):
             if count >= self._candidates and len(best) == self._limit and bound > -best[0][0]:
                 break
-            vector = vector_at(match.document, self._path, len(self._query) // 4)
-            if vector is not None and not math.isnan(distance := measure(vector, self._query)):
+            if (distance := search.distance(match.document, self._path)) is not None:
                 heapq.heappush(best, (-distance, Descending(match.row_key), match.document))
                 if len(best) > self._limit:
                     heapq.heappop(best)

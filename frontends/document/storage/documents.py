@@ -50,11 +50,11 @@ from phantomdb.query.tables.writer import TableWriter
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.frontends.document.arguments import Hint
-    from phantomdb.frontends.document.search.text import TextSearch
     from phantomdb.query._ext.rows.documents.writer import DocumentWriter
     from phantomdb.query._ext.rows.index_search import EntryReader
     from phantomdb.query.catalog.objects import Index
     from phantomdb.query.engine import QueryEngine
+    from phantomdb.query.library.indexes.text.phrases import PhraseSearch
 
 FIRST_BATCH = 20  # documents read at once: few at first, then more
 MOST_BATCH = 1000
@@ -262,12 +262,12 @@ class Documents:
         return itertools.chain.from_iterable(ties)
 
     @contextmanager
-    def _text_search(self, filter_: Filter) -> Iterator[TextSearch]:
-        from phantomdb.frontends.document.search.text import TextSearch  # loads all of text search
+    def _text_search(self, filter_: Filter) -> Iterator[PhraseSearch]:
+        from phantomdb.frontends.document.search.text import text_search  # loads all of text search
 
         index = text_index(self.table.table)
         with closing(self.entry_reader(index)) as reader:
-            yield TextSearch(reader, self, index, filter_)
+            yield text_search(reader, self, index, filter_)
 
     def _by_text(self, filter_: Filter, among: Container[bytes] | None) -> Iterator[Match]:
         """The matches of a filter with $text, the best first. Those of other clauses of an $or have the score 0."""

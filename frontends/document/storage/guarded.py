@@ -13,12 +13,9 @@ from phantomdb.frontends.document.filters.compiler import Filter
 from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
-from phantomdb.query.catalog.dependencies import index_columns_of
 from phantomdb.query.catalog.rights import denied
-from phantomdb.query.enforcement.rows import GuardedRows, hide_values
+from phantomdb.query.enforcement.rows import GuardedRows
 from phantomdb.query.errors import QueryError
-from phantomdb.query.plans import plan
-from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.arguments import Hint
@@ -63,7 +60,7 @@ class GuardedDocuments(RowDocuments):
 
     def entry_reader(self, index: Index) -> EntryReader:
         self._guarded.mask(self.table.table)
-        if not self._hidden.isdisjoint(index_columns_of(index)):
+        if self._guarded.hides_index(self.table.table, index):
             raise denied(self.table.table)
         return super().entry_reader(index)
 
@@ -86,7 +83,7 @@ class GuardedDocuments(RowDocuments):
         self.require_fields_of(filter_, sort)
         access = super().access_path(filter_, sort, limit, hint)
         if any(
-            part.index is not None and not self._hidden.isdisjoint(index_columns_of(part.index.index))
+            part.index is not None and self._hidden and self._guarded.hides_index(self.table.table, part.index.index)
             for part in (access, *access.parts)
         ):  # its order would tell of a hidden column
             return AccessPath(ranges=[self.table.layout.range()])
@@ -104,7 +101,9 @@ class GuardedDocuments(RowDocuments):
             and self._rights.has_policies(table)
             and (self._hidden.isdisjoint(table.primary_key))
         ):
-            found = ((key, rows.get(layout, key)) for key in sorted(self._visible_keys(), reverse=access.is_reverse))
+            with self._session.context(self._guarded):
+                keys = self._session.executor.rows_of(self._guarded.query_of_keys(table), self._guarded, ())
+            found = ((key, rows.get(layout, key)) for (key,) in sorted(keys, reverse=access.is_reverse))
             if self._command == "select":
                 tested_at = core.snapshot_timestamp
         else:
@@ -116,22 +115,11 @@ class GuardedDocuments(RowDocuments):
             elif (shown := guarded.shown(table, row, self._command)) is not None:
                 yield key, shown
 
-    def _visible_keys(self) -> list[bytes]:
-        number, cache = self.table.table.id, self._rights.cache
-        query = cache.get(("keys", number))
-        if query is None:
-            key = plan.extra_column(BYTES)
-            query = cache["keys", number] = plan.Query(
-                plan.Scan(number, (plan.ScanColumn(key, plan.ROW_KEY),)), ("",), (key,)
-            )
-        with self._session.context(self._guarded):
-            return [key for (key,) in self._session.executor.rows_of(query, self._guarded, ())]
-
     def _finish_statement(self) -> None:
         try:
             super()._finish_statement()
         except QueryError as error:
-            hide_values(error, self._rights, self._guarded.catalog)
+            self._guarded.hide_values(error)
             raise
 
     def explain(self, filter_: Filter, sort: Sort, limit: int, hint: Hint) -> Document:

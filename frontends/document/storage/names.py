@@ -9,12 +9,10 @@ from pymongo.errors import InvalidName
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView
 from phantomdb.frontends.document.indexes.names import stored_name
 from phantomdb.frontends.document.values import Document, decode_value
-from phantomdb.query.catalog.constraints import rename_index
-from phantomdb.query.catalog.definition import collection, create_table
-from phantomdb.query.catalog.kinds.renaming import rename_object
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, PipelineView, Table
 from phantomdb.query.errors import UndefinedSchema, WrongObjectType
 from phantomdb.query.roles import Role
+from phantomdb.query.sessions.ddl import Definitions
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
@@ -87,10 +85,7 @@ def create(
     """A new collection, in the transaction of `rows`. Raises InsufficientPrivilege if the session's role is below
     `least`."""
     schema = schema_to_create_in(session, rows.catalog)
-    change = session.define(
-        rows, lambda catalog: create_table(catalog, schema, collection(name, validator)), least=least
-    )
-    return rows.catalog.table(change.created)
+    return Definitions(session, rows, least=least).create_collection(schema, name, validator)
 
 
 def check_name(name: str) -> None:
@@ -103,15 +98,11 @@ def check_name(name: str) -> None:
         raise InvalidName(f"collection names must not contain '$' or character 0, nor begin or end with '.': {name!r}")
 
 
-def renamed(catalog: Catalog, table: Table, name: str) -> Catalog:
+def rename_table(session: Session, rows: RowTransaction, table: Table, name: str) -> None:
     """Renames a collection and its indexes, whose names begin with the collection's."""
-    catalog = rename_object(catalog, table.id, name).catalog
-    for index in table.indexes:
-        if index.name.startswith(f"{table.name}."):
-            catalog = rename_index(
-                catalog, table.id, index.name, stored_name(name, index.name.removeprefix(f"{table.name}."), [])
-            )
-    return catalog
+    own = [index.name for index in table.indexes if index.name.startswith(f"{table.name}.")]
+    indexes = {old: stored_name(name, old.removeprefix(f"{table.name}."), []) for old in own}
+    Definitions(session, rows).rename(table.id, name, indexes)
 
 
 def is_listed(session: Session, catalog: Catalog, table: Table) -> bool:

@@ -9,8 +9,8 @@ from phantomdb.frontends.document.calls.runner import without_receipt
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.wire.cursors import FIRST_BATCH, Cursors, OpenCursor, batch_answer
-from phantomdb.query.catalog.definition import create_database
 from phantomdb.query.roles import Role
+from phantomdb.query.sessions.ddl import Definitions
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
@@ -46,9 +46,7 @@ class Context:
                     lambda rows: (
                         None
                         if rows.catalog.database(name) is not None
-                        else self.session.define(
-                            rows, lambda catalog: create_database(catalog, name), least=Role.WRITER
-                        )
+                        else Definitions(self.session, rows, least=Role.WRITER).create_database(name)
                     )
                 )
 

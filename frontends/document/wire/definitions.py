@@ -13,7 +13,7 @@ from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.names import schemas
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
-from phantomdb.query.catalog.kinds.dropping import drop_objects
+from phantomdb.query.sessions.ddl import Definitions
 from phantomdb.query.tables.rows import RowTransaction
 
 if TYPE_CHECKING:
@@ -53,9 +53,9 @@ def drop_whole_database(context: Context, command: Command) -> Document:
             path = schemas(session, rows.catalog)
             doomed = [table.id for schema in path for table in rows.catalog.tables(schema)]
             doomed += [view.id for schema in path for view in rows.catalog.pipeline_views(schema)]
-            session.define(rows, lambda catalog: drop_objects(catalog, doomed, cascade=True))
+            Definitions(session, rows).drop(doomed, cascade=True)
         else:
-            session.define(rows, lambda catalog: drop_objects(catalog, [database.id], cascade=True))
+            Definitions(session, rows).drop([database.id], cascade=True)
 
     session.run_statement(work)
     return {"dropped": name, "ok": 1.0}
