@@ -3,26 +3,46 @@
 from phantomdb.core._ext.codec.document import decode as decode_document
 from phantomdb.core._ext.codec.document import encode as encode_document
 from phantomdb.core._ext.support.work_limit import limited as with_work_limit
-from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
+from phantomdb.core.errors import (
+    CommitUnknown,
+    CorruptionError,
+    DatabaseClosed,
+    FeedLost,
+    InvalidArgument,
+    LimitExceeded,
+    NotLeader,
+    PhantomError,
+    RetryableConflict,
+    SnapshotTooOld,
+)
+from phantomdb.core.support.clock import utc_now
 from phantomdb.query._ext.prepared.statements import RunCounter
 from phantomdb.query._ext.rows.index_search import EntryReader
+from phantomdb.query._ext.rows.spilling.spool import spooled
 from phantomdb.query._ext.values.field_path import FieldMismatch
 from phantomdb.query.activity.mistakes import is_mistake, report_mistake
 from phantomdb.query.catalog.catalog import Catalog
+from phantomdb.query.catalog.constraints import IndexDefinition
 from phantomdb.query.catalog.lineage import references_of_views
+from phantomdb.query.catalog.names import MAX_NAME_BYTES
 from phantomdb.query.catalog.objects import (
     DEFAULT_SCHEMA,
     FLEXIBLE_KEY,
+    TEMPORARY_SCHEMA,
     Column,
     Function,
     FunctionParameter,
     Index,
+    IndexColumn,
+    IndexState,
+    PipelineView,
     Place,
     Relationship,
+    StoredExpression,
     Table,
     View,
 )
-from phantomdb.query.catalog.rights import Rights, rights_of
+from phantomdb.query.catalog.rights import Rights, denied, rights_of
 from phantomdb.query.context import ProgramFunctions
 from phantomdb.query.context import current as current_statement
 from phantomdb.query.enforcement.routes import Router
@@ -30,15 +50,23 @@ from phantomdb.query.enforcement.views import view_rows
 from phantomdb.query.engine import Inherited, QueryEngine
 from phantomdb.query.engine.field_types import FieldTypes
 from phantomdb.query.errors import (
+    DatatypeMismatch,
     FeatureNotSupported,
     GraphqlFailed,
     InsufficientPrivilege,
+    IntegrityViolation,
     InvalidDefinition,
     InvalidParameterValue,
+    InvalidRegularExpression,
     MemoryBudgetExceeded,
     NumericValueOutOfRange,
     QueryError,
     RowNotWanted,
+    StatementCancelled,
+    StatementTimeout,
+    UndefinedSchema,
+    UniqueViolation,
+    WrongObjectType,
 )
 from phantomdb.query.explain.measured import measured_plan
 from phantomdb.query.frontends.interfaces import (
@@ -76,16 +104,21 @@ from phantomdb.query.python_functions.results import Unfit
 from phantomdb.query.python_functions.validation import Validator as AnnotationValidator
 from phantomdb.query.result import Result
 from phantomdb.query.result.table_rows import TableRow
-from phantomdb.query.roles import AnyRole
+from phantomdb.query.roles import AnyRole, Role
+from phantomdb.query.sessions.ddl import Definitions
 from phantomdb.query.sessions.implicit import run_until_committed
 from phantomdb.query.sessions.session import Session, StalePlan
 from phantomdb.query.support.bounded import Bounded
-from phantomdb.query.support.budgets import charged_to
+from phantomdb.query.support.budgets import charged_to, require_room
 from phantomdb.query.support.budgets import explained as budget_error
+from phantomdb.query.support.cancellation import Cancellation
+from phantomdb.query.support.long_calls import check_call, enforcing
 from phantomdb.query.support.structs import PublicStruct
+from phantomdb.query.tables.changes import RowBatch, RowChange
 from phantomdb.query.tables.rows import DEFAULT, HIDDEN, RowTransaction
 from phantomdb.query.tables.statement import RowStatement
 from phantomdb.query.tables.subscription import Subscription
+from phantomdb.query.tables.writer import TableWriter
 from phantomdb.query.types import Cast, DataType
 from phantomdb.query.types.ranges.interface import AbstractRange
 from phantomdb.query.types.ranges.values import Multirange, Range
@@ -115,8 +148,10 @@ from phantomdb.query.values import (
     Interval,
     Kind,
     Type,
+    Value,
     array,
 )
+from phantomdb.query.values.assignment import assigned
 from phantomdb.query.values.casts import caster, record_of
 from phantomdb.query.values.coercion import Context as CastContext
 from phantomdb.query.values.json import read_fraction
@@ -179,6 +214,15 @@ __all__ = [  # noqa: RUF022
     "Function",
     "references_of_views",
     "FunctionParameter",
+    "Definitions",
+    "IndexState",
+    "PipelineView",
+    "denied",
+    "IndexColumn",
+    "StoredExpression",
+    "IndexDefinition",
+    "MAX_NAME_BYTES",
+    "TEMPORARY_SCHEMA",
     # Types and functions
     "Type",
     "DataType",
@@ -206,6 +250,8 @@ __all__ = [  # noqa: RUF022
     "Range",
     "document_text",
     "Multirange",
+    "Value",
+    "assigned",
     # Built-in types
     "BOOL",
     "SMALLINT",
@@ -243,12 +289,21 @@ __all__ = [  # noqa: RUF022
     "DEFAULT",
     "HIDDEN",
     "RowStatement",
+    "spooled",
+    "TableWriter",
+    "RowBatch",
+    "RowChange",
     # Limits and helpers
     "Bounded",
     "budget_error",
     "with_work_limit",
     "charged_to",
     "PublicStruct",
+    "enforcing",
+    "Cancellation",
+    "utc_now",
+    "require_room",
+    "check_call",
     # Errors
     "InvalidParameterValue",
     "QueryError",
@@ -265,6 +320,21 @@ __all__ = [  # noqa: RUF022
     "InvalidArgument",
     "RetryableConflict",
     "InvalidDefinition",
+    "LimitExceeded",
+    "StatementTimeout",
+    "UniqueViolation",
+    "CorruptionError",
+    "InvalidRegularExpression",
+    "StatementCancelled",
+    "IntegrityViolation",
+    "UndefinedSchema",
+    "WrongObjectType",
+    "DatatypeMismatch",
+    "SnapshotTooOld",
+    "NotLeader",
+    "CommitUnknown",
+    "DatabaseClosed",
+    "FeedLost",
     # Subscriptions
     "Subscription",
     "LiveUpdate",
@@ -274,6 +344,7 @@ __all__ = [  # noqa: RUF022
     # Rights
     "view_rows",
     "AnyRole",
+    "Role",
     # Collections
     "encode_document",
     "decode_document",

@@ -19,7 +19,6 @@ from pymongo.errors import InvalidOperation
 from pymongo.operations import IndexModel, SearchIndexModel
 from pymongo.results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult
 
-from phantomdb.core.errors import LimitExceeded
 from phantomdb.frontends.document.arguments import CollectionHandle
 from phantomdb.frontends.document.calls import bulk, parts
 from phantomdb.frontends.document.calls.distinct import one_of_each
@@ -61,12 +60,11 @@ from phantomdb.frontends.document.tailing import Batch, read_on
 from phantomdb.frontends.document.updates.compiler import fast_update
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, Timestamp, order_key
 from phantomdb.frontends.document.watching import ChangeStream
+from phantomdb.plugin import Definitions, LimitExceeded, UniqueViolation
 from phantomdb.query._ext.rows.documents.rows import COUNT, DOCUMENTS
 from phantomdb.query._ext.rows.row_reader import STALE
 from phantomdb.query._ext.rows.spilling.holding import Holding
 from phantomdb.query.engine.counts import FEW_ROWS, counted
-from phantomdb.query.errors import UniqueViolation
-from phantomdb.query.sessions.ddl import Definitions
 from phantomdb.query.support.hints import lead as add_hints
 
 if TYPE_CHECKING:
@@ -81,9 +79,7 @@ if TYPE_CHECKING:
         Transaction,
         UpdateArgument,
     )
-    from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import RowTransaction, Session, Table
 
 P = ParamSpec("P")
 T = TypeVar("T")

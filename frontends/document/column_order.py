@@ -16,10 +16,9 @@ from typing import Self
 from phantomdb.frontends.document import collation
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported
 from phantomdb.frontends.document.values import OrderKey, order_key
-from phantomdb.query.errors import QueryError
+from phantomdb.plugin import Interval, Kind, QueryError, Type, Value, part_key
 from phantomdb.query.types.registry import is_registered
-from phantomdb.query.values import Interval, Kind, Type, Value, in_documents
-from phantomdb.query.values.keys import part_key
+from phantomdb.query.values import in_documents
 
 # The types of the parts of a value, by their paths in it; "" is the value itself. An array has that of its elements.
 Types = Mapping[str, Type]

@@ -19,7 +19,7 @@ from phantomdb.frontends.document.watching import ChangeStream
 if TYPE_CHECKING:
     from phantomdb.frontends.document.arguments import CollationArgument, Transaction
     from phantomdb.frontends.document.values import Document, Timestamp
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Session
 
 
 class DocumentDatabase:

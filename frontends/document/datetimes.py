@@ -11,7 +11,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterator
 
-from phantomdb.query.values import Kind
+from phantomdb.plugin import Kind
 
 KINDS = (Kind.TIMESTAMPTZ, Kind.TIMESTAMP, Kind.DATE)  # the first is the one that documents write
 MICROSECOND = datetime.timedelta(microseconds=1)

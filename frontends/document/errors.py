@@ -11,7 +11,7 @@ from typing import Any, ClassVar, ParamSpec, TypeVar
 
 from pymongo import errors as _pymongo
 
-from phantomdb.core.errors import PhantomError
+from phantomdb.plugin import PhantomError
 
 
 class DocumentError(PhantomError, _pymongo.OperationFailure):

@@ -9,7 +9,7 @@ from phantomdb.frontends.document.database import DocumentDatabase
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.collection import Collection
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Session
 
 
 class DocumentFrontend:

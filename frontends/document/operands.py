@@ -8,7 +8,7 @@ from typing import Any
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, InvalidRegex
-from phantomdb.query.errors import InvalidRegularExpression
+from phantomdb.plugin import InvalidRegularExpression
 from phantomdb.query.functions.text.expressions import Expression as RegularExpression
 
 

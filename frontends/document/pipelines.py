@@ -69,17 +69,13 @@ from phantomdb.frontends.document.storage.opening import documents_of, documents
 from phantomdb.frontends.document.storage.tables import ID, default_locale, document_table
 from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
+from phantomdb.plugin import InsufficientPrivilege, PipelineView, StatementTimeout, Table, spooled
 from phantomdb.query._ext.rows.documents.groups import Grouping
-from phantomdb.query._ext.rows.spilling.spool import spooled
-from phantomdb.query.catalog.objects import PipelineView, Table
-from phantomdb.query.errors import InsufficientPrivilege, StatementTimeout
 from phantomdb.query.support.library_contents import require_library
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.arguments import Hint
-    from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import Catalog, RowTransaction, Session
 
 _WRITERS = ("$out", "$merge")
 LOOKUPS_WITHOUT_INDEX = 3  # then a $lookup reads the other collection once

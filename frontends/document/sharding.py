@@ -9,17 +9,12 @@ from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, N
 from phantomdb.frontends.document.storage.documents import translated
 from phantomdb.frontends.document.storage.names import check_name, create, find
 from phantomdb.frontends.document.storage.tables import document_table
-from phantomdb.query.catalog.objects import DEFAULT_SCHEMA, FLEXIBLE_KEY, Table
+from phantomdb.plugin import DEFAULT_SCHEMA, FLEXIBLE_KEY, Definitions, InvalidDefinition, Kind, Table
 from phantomdb.query.catalog.sharding import shard_names
-from phantomdb.query.errors import InvalidDefinition
 from phantomdb.query.planning.routes import hash_slot_function
-from phantomdb.query.sessions.ddl import Definitions
-from phantomdb.query.values import Kind
 
 if TYPE_CHECKING:
-    from phantomdb.query.engine import QueryEngine
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import QueryEngine, RowTransaction, Session
 
 COMMANDS = ("shardCollection", "unshardCollection", "enableSharding")
 _WITHOUT_EFFECT = {"numInitialChunks", "presplitHashedZones", "primaryShard", "toShard", "comment"}

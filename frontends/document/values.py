@@ -22,15 +22,11 @@ from uuid import UUID
 
 from bson import Binary, Code, Decimal128, Int64, MaxKey, MinKey, ObjectId, Regex, Timestamp
 
-from phantomdb.core._ext.codec.document import decode as decode_document
-from phantomdb.core._ext.codec.document import encode as encode_document
-from phantomdb.core.errors import CorruptionError
 from phantomdb.frontends.document.collation import current as current_collation
 from phantomdb.frontends.document.datetimes import in_utc
 from phantomdb.frontends.document.errors import invalid_text
-from phantomdb.query.values import Interval
+from phantomdb.plugin import CorruptionError, Interval, decode_document, encode_document, own_value
 from phantomdb.query.values.bson_classes import DECIMAL_CONTEXT, InvalidDocument, write_regex
-from phantomdb.query.values.parameters import own_value
 
 __all__ = [
     "DECIMAL_CONTEXT",

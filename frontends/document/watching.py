@@ -22,7 +22,6 @@ from typing import TYPE_CHECKING, Any, Self
 
 from bson import Timestamp
 
-from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.column_order import within
@@ -31,13 +30,11 @@ from phantomdb.frontends.document.stages.column_types import in_column_types
 from phantomdb.frontends.document.stages.compiler import Context, Pipeline, compile_pipeline
 from phantomdb.frontends.document.storage.tables import ID, document_table
 from phantomdb.frontends.document.values import Document
-from phantomdb.query.catalog.objects import Table
+from phantomdb.plugin import SnapshotTooOld, Table
 
 if TYPE_CHECKING:
-    from phantomdb.query.engine import QueryEngine
+    from phantomdb.plugin import QueryEngine, RowBatch, RowChange, Session
     from phantomdb.query.indexes.keys import Row
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.changes import RowBatch, RowChange
 
 _STAGES = ("$addFields", "$match", "$project", "$replaceRoot", "$replaceWith", "$redact", "$set", "$unset")
 _WHEN_THERE = ("updateLookup", "whenAvailable", "required")

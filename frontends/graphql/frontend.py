@@ -263,7 +263,7 @@ class GraphqlSession:
         finally:
             self._text = None
             if self._is_listed:
-                statement = backend.statement
+                statement = session.backend.statement
                 assert statement is not None
                 self._is_listed, statement.error = False, code
                 backend.finish(session, statement)

@@ -22,6 +22,8 @@ from phantomdb.query.plans.facts import facts
 ASSUMED_ROWS = 1000.0  # in a table without statistics
 PARTIAL_FRACTION = 0.2  # of a table's rows that a partial index is assumed to have at most
 ENTRY_COST = 1.5  # of fetching a row through an index; reading a row in key order costs 1
+ROW_COST = 0.2  # for each row that is computed, tested or joined
+SORT_COST = 0.5  # for each row that is stored and sorted
 START_COST = 2.0  # of starting a range
 SKIP_COST = 20.0  # of finding the next value of a skipped part, and starting its range
 

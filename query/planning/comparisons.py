@@ -13,8 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.query.catalog.objects import ColumnStatistics, Index, Table
-from phantomdb.query.executors.rows.parts import ROW_COST, SORT_COST
-from phantomdb.query.indexes.access import ENTRY_COST, START_COST, Access, Statistics
+from phantomdb.query.indexes.access import ENTRY_COST, ROW_COST, SORT_COST, START_COST, Access, Statistics
 from phantomdb.query.indexes.selectivity import fraction_of
 from phantomdb.query.indexes.terms import Choice, KeyTerm
 from phantomdb.query.planning.access import candidates_for_terms

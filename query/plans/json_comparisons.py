@@ -43,7 +43,7 @@ def compare_json(builder: Builder, symbol: str, value: plan.Expression, other: p
     """<, <=, > or >= for JSON values of one type, else NULL: 5 is not less than "a", although it sorts before "a"."""
     one, two = (builder.call("jsonb_typeof", [item]) for item in (value, other))
     shown = plan.Cast(JSON, value)  # not the field itself, whose dates are no strings
-    test = builder.compare(symbol, shown, other)
+    test: plan.Expression = builder.compare(symbol, shown, other)
     if not isinstance(other, plan.Literal) or isinstance(other.value, str):  # a time counts as a string, too
         readings = plan.Call(array(ANY), "dynamic readings of json", (other,))
         converted = plan.Call(BOOL, f"dynamic {symbol}", (plan.Cast(ANY, shown), readings))

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 
 from pymongo.errors import BulkWriteError
 
-from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.frontends.document.calls import parts
 from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Operation, Update
 from phantomdb.frontends.document.calls.runner import CollectionRunner
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView, DocumentError, DuplicateKey
 from phantomdb.frontends.document.storage.documents import Documents, NotPlain, PlainDocuments
 from phantomdb.frontends.document.values import MISSING, Document
+from phantomdb.plugin import LimitExceeded, PhantomError
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.arguments import CollationArgument, Hint, Transaction, UpdateArgument

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from phantomdb.frontends.document.sorting import path_values
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.values import Document
+from phantomdb.plugin import JSON_NULL
 from phantomdb.query._ext.rows.documents.rows import ROWS
 from phantomdb.query._ext.rows.documents.scan import DocumentScan
 from phantomdb.query.indexes.layout import IndexLayout as EntryLayout
-from phantomdb.query.values import JSON_NULL
 
 
 def one_of_each(documents: Documents, path: str) -> list[Document] | None:

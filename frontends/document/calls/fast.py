@@ -17,24 +17,15 @@ from phantomdb.frontends.document.storage.documents import Documents, PlainDocum
 from phantomdb.frontends.document.storage.sizes import check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable, document_table
 from phantomdb.frontends.document.values import Document
-from phantomdb.query._ext.prepared.statements import RunCounter
+from phantomdb.plugin import Bounded, OrderedKeys, Role
 from phantomdb.query._ext.rows.documents.rows import DOCUMENTS, ROWS
-from phantomdb.query._ext.rows.documents.writer import DocumentWriter
 from phantomdb.query._ext.rows.row_reader import STALE
-from phantomdb.query._ext.rows.writes import begin as begin_fenced
-from phantomdb.query.indexes.keys import OrderedKeys
-from phantomdb.query.prepared.statements import direct_run
-from phantomdb.query.result import Result
-from phantomdb.query.roles import Role
-from phantomdb.query.support.bounded import Bounded
+from phantomdb.query.prepared.collections import DirectCollection
 from phantomdb.query.tables.collections import with_old_times
-from phantomdb.query.tables.rules import rules_of
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Catalog, Session, Table
 
 T = TypeVar("T")
 _ADMIN = Role.ADMIN
@@ -46,15 +37,24 @@ EXACT = 1 << 53  # from here on numbers in an index may be rounded
 class FastCollection:
     """The fast path of a collection whose rows the compiled code can read and write."""
 
-    __slots__ = ("_direct", "_finds", "_indexes", "_plain", "_writer", "documents", "table", "version_row")
+    __slots__ = (
+        "_collection",
+        "_direct",
+        "_finds",
+        "_indexes",
+        "_plain",
+        "_writer",
+        "documents",
+        "table",
+        "version_row",
+    )
 
-    def __init__(self, catalog: Catalog, name: str, documents: DocumentTable, writer: DocumentWriter) -> None:
-        self.table, self._direct = documents.table.id, direct_run(catalog, Result(), (documents.table.id,))
+    def __init__(self, collection: DirectCollection, documents: DocumentTable) -> None:
+        self.table, self._collection = documents.table.id, collection
+        self._direct, self._finds = collection.changes, collection.finds
         self.version_row = self._direct.version_row
         assert documents.plain is not None
-        self.documents, self._plain, self._writer = documents, documents.plain, writer
-        self._direct.language, self._direct.text = "documents", f"{name}.write"
-        self._finds = RunCounter("documents", f"{name}.find", is_sampled=True)
+        self.documents, self._plain, self._writer = documents, documents.plain, collection.writer
         # path -> number of an index over this path alone, which has all documents
         self._indexes: dict[str, int] = {}
         if documents.layout.expiry is None:
@@ -73,8 +73,7 @@ class FastCollection:
         documents = document_table(engine, table)
         if documents.plain is None or documents.locale or catalog.referencing(table.id):
             return None
-        writer = DocumentWriter(rules_of(engine.tables.layouts, catalog, table.id))
-        return cache.put(table.id, cls(catalog, name, documents, writer))
+        return cache.put(table.id, cls(DirectCollection(engine, catalog, table, "documents", name), documents))
 
     def is_for(self, catalog: Catalog) -> bool:
         return catalog.version == self._direct.catalog.version
@@ -218,10 +217,7 @@ class FastCollection:
 
     def snapshot(self, session: Session) -> TransactionCore | None:
         """A snapshot, which the caller rolls back; None: the catalog has changed, or rules concern the session."""
-        if not self._is_open_to(session):
-            return None
-        store = session.engine.store
-        return begin_fenced(store.engine, False, store.transaction_bytes, self.version_row, self._direct.fences[0])
+        return self._collection.snapshot(session.engine) if self._is_open_to(session) else None
 
 
 class _FastCollections(Bounded[int, FastCollection]):

@@ -8,12 +8,10 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document.errors import MaxTimeMSExpired
-from phantomdb.query.errors import StatementTimeout
-from phantomdb.query.support.cancellation import Cancellation
-from phantomdb.query.support.long_calls import enforcing
+from phantomdb.plugin import Cancellation, StatementTimeout, enforcing
 
 if TYPE_CHECKING:
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Session
 
 
 class CallLimit:

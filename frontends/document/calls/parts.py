@@ -12,20 +12,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core.errors import LimitExceeded
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.calls.operations import Delete, Insert, Outcome, Update
 from phantomdb.frontends.document.calls.runner import CollectionRunner
 from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.pipelines import Aggregation
 from phantomdb.frontends.document.storage.names import find
-from phantomdb.query._ext.rows.spilling.spool import spooled
+from phantomdb.plugin import LimitExceeded, spooled
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.arguments import Hint
     from phantomdb.frontends.document.stages.compiler import Pipeline
     from phantomdb.frontends.document.values import Document
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Session
 
 T = TypeVar("T")
 FRACTION = 8  # of a transaction's limit: indexes and old values need space, too

@@ -12,7 +12,6 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.document.calls.fast import FastCollection
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView, invalid_text
@@ -20,19 +19,16 @@ from phantomdb.frontends.document.storage.documents import Documents, PlainDocum
 from phantomdb.frontends.document.storage.names import create, find, table_in
 from phantomdb.frontends.document.storage.opening import documents_of, documents_to_change
 from phantomdb.frontends.document.values import Document
+from phantomdb.plugin import PhantomError, Role
 from phantomdb.query._ext.rows.documents.rows import DOCUMENTS
 from phantomdb.query._ext.rows.row_reader import STALE
-from phantomdb.query.roles import Role
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.frontends.document.arguments import Transaction
-    from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Catalog, RowTransaction, Session, Table
     from phantomdb.query.support.shortcuts import Reason
-    from phantomdb.query.tables.rows import RowTransaction
 
 T = TypeVar("T")
 

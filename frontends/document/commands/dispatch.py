@@ -11,7 +11,7 @@ from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Session
 
 _COMMANDS: dict[str, Callable[[Session, Mapping[str, object]], Document]] = {
     "ping": lambda _session, _command: {},

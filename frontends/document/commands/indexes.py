@@ -24,15 +24,11 @@ from phantomdb.frontends.document.errors import (
 from phantomdb.frontends.document.indexes.labels import is_search_index, label_of
 from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.tables import DocumentTable, document_table, is_of_id
-from phantomdb.query.catalog.objects import IndexState
-from phantomdb.query.errors import UniqueViolation
-from phantomdb.query.sessions.ddl import Definitions
+from phantomdb.plugin import Definitions, IndexState, UniqueViolation
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
-    from phantomdb.query.catalog.objects import Index, Table
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import Index, RowTransaction, Session, Table
 
 _CHANGES = ("expireAfterSeconds", "hidden", "unique", "prepareUnique")
 SECONDS_MAX = (1 << 31) - 1

@@ -18,15 +18,11 @@ from phantomdb.frontends.document.indexes.definitions import id_definition
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.names import create, find, find_view, is_listed, pipeline_of, schemas
 from phantomdb.frontends.document.storage.tables import default_locale, document_table, is_of_id
-from phantomdb.query.catalog.objects import PipelineView, Table
-from phantomdb.query.roles import Role
-from phantomdb.query.sessions.ddl import Definitions
+from phantomdb.plugin import Definitions, PipelineView, Role, Table
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
-    from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import Catalog, RowTransaction, Session
 
 CAP_BYTES_MAX = 1 << 50
 CAP_COUNT_MAX = (1 << 31) - 1  # MongoDB shows it for a max of 0 or less, which means no limit
@@ -199,7 +195,7 @@ def _change_table(session: Session, rows: RowTransaction, table: Table, options:
     if any(option != _IMAGES for option in options) and not session.identity.rights.owns(table):
         session.identity.require(Role.ADMIN, "change definitions")  # before an error tells of indexes or documents
     if any(option in options for option in _VALIDATION):
-        _change_validation(rows, table, options)
+        _change_validation(session, rows, table, options)
     if "cappedSize" in options or "cappedMax" in options:
         if table.cap is None:
             raise InvalidOptions("Collection must be capped.")

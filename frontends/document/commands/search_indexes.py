@@ -19,14 +19,12 @@ from phantomdb.frontends.document.indexes.labels import SEARCH, TEXT, Label
 from phantomdb.frontends.document.search.arguments import members, one_or_more
 from phantomdb.frontends.document.search.indexes import described, labelled
 from phantomdb.frontends.document.storage.names import create, table_in
-from phantomdb.query.sessions.ddl import Definitions
+from phantomdb.plugin import Definitions
 from phantomdb.query.support.library_contents import require_library
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
-    from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import RowTransaction, Session, Table
 
 T = TypeVar("T")
 

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 
 from bson import Int64
 
-from phantomdb.core.errors import CorruptionError
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.calls.runner import all_tables
 from phantomdb.frontends.document.commands.arguments import collection_name, integer, options_of
@@ -25,15 +24,12 @@ from phantomdb.frontends.document.storage.measures import Measures, may_measure,
 from phantomdb.frontends.document.storage.names import find
 from phantomdb.frontends.document.storage.opening import documents_of
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
-from phantomdb.query.catalog.objects import IndexState, Table
-from phantomdb.query.catalog.rights import denied
-from phantomdb.query.roles import Role
+from phantomdb.plugin import CorruptionError, IndexState, Role, Table, denied
 from phantomdb.query.tables.agreement import check_table
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.storage.documents import Documents
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import RowTransaction, Session
 
 
 def run_collection_statistics(session: Session, command: Mapping[str, object]) -> Document:

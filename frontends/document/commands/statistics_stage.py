@@ -17,8 +17,7 @@ from phantomdb.frontends.document.storage.opening import documents_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import RowTransaction, Session
 
 
 def statistics_stage(argument: object) -> Callable[[Session, RowTransaction, str], Document]:

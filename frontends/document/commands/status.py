@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING
 
 from bson import Int64
 
-from phantomdb.core.support.clock import started, utc_now
+from phantomdb.core.support.clock import started
+from phantomdb.plugin import utc_now
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Session
 
 VERSION = "8.0.0"  # documents have the semantics of this MongoDB
 

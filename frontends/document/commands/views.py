@@ -23,14 +23,10 @@ from phantomdb.frontends.document.errors import (
 from phantomdb.frontends.document.pipelines import VIEW_DEPTH_MAX, Aggregation
 from phantomdb.frontends.document.stages.base import LAST_ONLY, Pipeline, check_stages
 from phantomdb.frontends.document.storage import names
-from phantomdb.query.catalog.objects import Table
-from phantomdb.query.sessions.ddl import Definitions
+from phantomdb.plugin import Definitions, Table
 
 if TYPE_CHECKING:
-    from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.catalog.objects import PipelineView
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import Catalog, PipelineView, RowTransaction, Session
 
 
 def checked_source(value: object) -> str:

@@ -33,7 +33,7 @@ from phantomdb.frontends.document.expressions.base import (
 )
 from phantomdb.frontends.document.expressions.logic import check_variable
 from phantomdb.frontends.document.values import MISSING, Document, Number, OrderKey, order_key
-from phantomdb.query.support.budgets import require_room
+from phantomdb.plugin import require_room
 
 
 @nullable("$arrayElemAt", 2)

@@ -16,10 +16,10 @@ from typing import Any, Protocol, TypeVar
 
 from msgspec import Struct
 
-from phantomdb.core.errors import LimitExceeded
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import ExceededMemoryLimit, ExpressionError, Overflow
 from phantomdb.frontends.document.values import MISSING, Document
+from phantomdb.plugin import LimitExceeded
 
 MADE_BYTES = 100_000_000  # of a list or text that an expression creates, as in MongoDB
 ITEM_BYTES = 16  # estimate for each item of a list

@@ -12,7 +12,6 @@ import datetime
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from phantomdb.core.support.clock import utc_now
 from phantomdb.frontends.document.column_order import SortKeys, with_keys
 from phantomdb.frontends.document.errors import CommandNotSupported, InvalidPipelineOperator
 from phantomdb.frontends.document.expressions import (
@@ -36,7 +35,7 @@ from phantomdb.frontends.document.expressions.base import (
 )
 from phantomdb.frontends.document.scores import unscored
 from phantomdb.frontends.document.values import MISSING, Document, stored
-from phantomdb.query.support.long_calls import enforcing
+from phantomdb.plugin import enforcing, utc_now
 from phantomdb.query.support.watchdog import allow_interrupts
 
 __all__ = ["FAMILIES", "OPERATORS", "UNSUPPORTED", "compile_evaluate", "compile_expression", "get_path"]

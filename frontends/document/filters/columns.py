@@ -41,9 +41,8 @@ from phantomdb.frontends.document.column_order import (
 from phantomdb.frontends.document.datetimes import in_utc
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.conjuncts import has_operators
-from phantomdb.query.errors import QueryError
-from phantomdb.query.values import DOUBLE, Interval, Kind, Type, array, in_documents
-from phantomdb.query.values.casts import caster
+from phantomdb.plugin import DOUBLE, Interval, Kind, QueryError, Type, array, caster
+from phantomdb.query.values import in_documents
 from phantomdb.query.values.numbers import to_real
 
 _Parts = TypeVar("_Parts", bound=Iterable[object])

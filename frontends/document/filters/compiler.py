@@ -37,9 +37,9 @@ from phantomdb.frontends.document.filters.conjuncts import Conjunct, FilterTerms
 from phantomdb.frontends.document.filters.text import TextQuery, text_query, uses_text, without_text
 from phantomdb.frontends.document.operands import compile_pattern, truncated, type_mask, whole
 from phantomdb.frontends.document.values import SCALARS, Document, Regex
+from phantomdb.plugin import check_call
 from phantomdb.query import context
 from phantomdb.query._ext.rows.documents.matcher import Matcher
-from phantomdb.query.support.long_calls import check_call
 
 Tree = tuple[Any, ...]
 Path = tuple[str, ...]

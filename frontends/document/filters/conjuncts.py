@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.values import MISSING, SCALARS, Regex
-from phantomdb.query.values import Interval
+from phantomdb.plugin import Interval
 
 _OPTIONS = {"i": re.IGNORECASE, "m": re.MULTILINE, "s": re.DOTALL, "x": re.VERBOSE, "u": re.UNICODE}
 _REGEXES = (Regex, re.Pattern)

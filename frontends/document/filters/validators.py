@@ -16,7 +16,7 @@ from phantomdb.frontends.document.filters.json_schema import Schema
 from phantomdb.frontends.document.values import Document
 
 if TYPE_CHECKING:
-    from phantomdb.query.catalog.objects import Table
+    from phantomdb.plugin import Table
 
 LOGGER = "phantomdb.documents"
 

@@ -28,11 +28,10 @@ from phantomdb.frontends.document.indexes.ties import Ties
 from phantomdb.frontends.document.scores import TEXT_SCORE, is_meta, not_available
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.storage.tables import DocumentTable
+from phantomdb.plugin import Index, OrderedKeys, Table
 from phantomdb.query.catalog.keys import ROWS_PREFIX
-from phantomdb.query.catalog.objects import Index, Table
-from phantomdb.query.executors.rows.parts import SORT_COST
-from phantomdb.query.indexes.access import Access, Statistics
-from phantomdb.query.indexes.keys import ByteRange, OrderedKeys
+from phantomdb.query.indexes.access import SORT_COST, Access, Statistics
+from phantomdb.query.indexes.keys import ByteRange
 from phantomdb.query.indexes.layout import IndexLayout as EntryLayout
 from phantomdb.query.planning.comparisons import Comparison, candidates_of
 

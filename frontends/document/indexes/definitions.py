@@ -9,7 +9,6 @@ from typing import Any
 from bson.json_util import RELAXED_JSON_OPTIONS, dumps
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec.document import encode as encode_document
 from phantomdb.frontends.document.collation import document_of, locale_of
 from phantomdb.frontends.document.errors import (
     BadValue,
@@ -25,11 +24,20 @@ from phantomdb.frontends.document.indexes.names import ID_INDEX, generated_name,
 from phantomdb.frontends.document.indexes.partial import SPARSE, filter_of
 from phantomdb.frontends.document.storage.tables import DocumentTable, is_of_id
 from phantomdb.frontends.document.values import Document
-from phantomdb.query.catalog.constraints import IndexDefinition
-from phantomdb.query.catalog.objects import FLEXIBLE_KEY, IndexColumn, StoredExpression, Table
+from phantomdb.plugin import (
+    ANY,
+    BOOL,
+    BYTES,
+    FLEXIBLE_KEY,
+    JSON,
+    IndexColumn,
+    IndexDefinition,
+    StoredExpression,
+    Table,
+    encode_document,
+    plan,
+)
 from phantomdb.query.functions.documents.matching import NAME as MATCH_FUNCTION
-from phantomdb.query.plans import plan
-from phantomdb.query.values import ANY, BOOL, BYTES, JSON
 
 _OPTIONS = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds", "collation", "hidden"}
 _IDENTITY = ("unique", "sparse", "partialFilterExpression", "collation")  # of indexes over the same keys

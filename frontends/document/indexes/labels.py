@@ -10,8 +10,7 @@ import json
 from typing import NamedTuple
 
 from phantomdb.frontends.document.values import Document
-from phantomdb.query.catalog.constraints import IndexDefinition
-from phantomdb.query.catalog.objects import Index, IndexColumn, Table
+from phantomdb.plugin import Index, IndexColumn, IndexDefinition, Table
 
 TEXT, SEARCH, VECTOR_SEARCH = "text", "search", "vectorSearch"
 OF_TEXTS, OF_VECTORS = "document_texts", "document_vectors"  # the methods

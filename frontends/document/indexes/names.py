@@ -12,8 +12,7 @@ from binascii import crc32
 from typing import Any
 
 from phantomdb.frontends.document.errors import CannotCreateIndex
-from phantomdb.query.catalog.names import MAX_NAME_BYTES
-from phantomdb.query.catalog.objects import Table
+from phantomdb.plugin import MAX_NAME_BYTES, Table
 
 ID_INDEX = "_id_"
 _LONG = ".~"  # precedes the hash of a name that was too long

@@ -10,7 +10,7 @@ from bson.json_util import loads
 
 from phantomdb.frontends.document.filters.conjuncts import Conjunct, has_operators
 from phantomdb.frontends.document.values import order_key
-from phantomdb.query.catalog.objects import Index
+from phantomdb.plugin import Index
 
 SPARSE = "sparse"  # the text of the predicate of a sparse index
 

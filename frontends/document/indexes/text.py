@@ -16,7 +16,7 @@ from phantomdb.frontends.document.errors import CannotCreateIndex, CommandNotSup
 from phantomdb.frontends.document.indexes.labels import TEXT, Label, label_of
 from phantomdb.frontends.document.storage.tables import DocumentTable
 from phantomdb.frontends.document.values import Document, is_number, number_of
-from phantomdb.query.catalog.constraints import IndexDefinition
+from phantomdb.plugin import IndexDefinition
 from phantomdb.query.support.library_contents import require_library
 
 OPTIONS = ("weights", "default_language", "language_override", "textIndexVersion")

@@ -24,8 +24,7 @@ from phantomdb.frontends.document.planning.values import (
     constant,
     value_at,
 )
-from phantomdb.query.plans import plan
-from phantomdb.query.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ
+from phantomdb.plugin import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ, plan
 
 Compile = Callable[["Expressions", object], Value]
 OPERATORS: dict[str, Compile] = {}

@@ -23,21 +23,12 @@ from phantomdb.frontends.document.planning.stages import StageRows, Stages
 from phantomdb.frontends.document.planning.values import Binding, Mixed, NotPlanned, ObjectShape, Value
 from phantomdb.frontends.document.storage.names import find_view, table_in
 from phantomdb.frontends.document.storage.tables import document_table
-from phantomdb.query._ext.rows.spilling.spool import spooled
-from phantomdb.query._ext.values.field_path import FieldMismatch
-from phantomdb.query.errors import QueryError, StatementCancelled
-from phantomdb.query.plans import plan
-from phantomdb.query.support.bounded import Bounded
-from phantomdb.query.values import BOOL
+from phantomdb.plugin import BOOL, Bounded, FieldMismatch, QueryError, StatementCancelled, plan, spooled
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.stages.base import Pipeline
     from phantomdb.frontends.document.values import Document
-    from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.engine import QueryEngine
-    from phantomdb.query.planning.known_fields import KnownFields
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import KnownFields, QueryEngine, RowTransaction, Session, Table
 
 LEAST_ROWS = 2000  # with fewer documents the stages are faster than planning
 LOADING_ROWS = 5  # times as many if DuckDB must be loaded first

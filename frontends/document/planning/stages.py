@@ -40,16 +40,12 @@ from phantomdb.frontends.document.planning.values import (
 )
 from phantomdb.frontends.document.sorting import direction
 from phantomdb.frontends.document.storage.tables import ID
+from phantomdb.plugin import BIGINT, BOOL, BYTES, DOUBLE, Builder, QueryError, array, plan
 from phantomdb.query._ext.values.field_path import EXACT
-from phantomdb.query.errors import QueryError
-from phantomdb.query.plans import plan
-from phantomdb.query.plans.builder import Builder
-from phantomdb.query.values import BIGINT, BOOL, BYTES, DOUBLE, array
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.stages.base import Pipeline
-    from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.planning.known_fields import KnownFields
+    from phantomdb.plugin import KnownFields, Table
 
 MOST_DOCUMENTS = 10_000  # of a collection, read one by one by their keys
 MOST_VALUES = 200  # of $in

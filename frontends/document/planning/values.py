@@ -24,14 +24,11 @@ from msgspec.structs import replace
 from phantomdb.frontends.document.datetimes import as_kind, last_of
 from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.frontends.document.values import ObjectId, is_long
+from phantomdb.plugin import BIGINT, BOOL, DOUBLE, TEXT, TIMESTAMP, TIMESTAMPTZ, Kind, Type, plan
 from phantomdb.query._ext.values.field_path import EXACT, LONG, NUMBER
-from phantomdb.query.plans import plan
-from phantomdb.query.values import BIGINT, BOOL, DOUBLE, TEXT, TIMESTAMP, TIMESTAMPTZ, Kind, Type
 
 if TYPE_CHECKING:
-    from phantomdb.query.catalog.objects import Table
-    from phantomdb.query.planning.known_fields import KnownFields
-    from phantomdb.query.plans.builder import Builder
+    from phantomdb.plugin import Builder, KnownFields, Table
 
 OBJECT_ID = Type(Kind.OBJECT_ID)
 TYPES = (BIGINT, DOUBLE, TEXT, BOOL, TIMESTAMPTZ, OBJECT_ID)

@@ -11,8 +11,7 @@ from phantomdb.frontends.document.indexes.labels import SEARCH, VECTOR_SEARCH, L
 from phantomdb.frontends.document.search.arguments import members, object_of, one_or_more, text_of
 from phantomdb.frontends.document.search.indexes import DISTANCES
 from phantomdb.frontends.document.values import Document
-from phantomdb.query.catalog.constraints import IndexDefinition
-from phantomdb.query.catalog.objects import Table
+from phantomdb.plugin import IndexDefinition, Table
 from phantomdb.query.library._ext.search.vector_values import MAX_DIMENSIONS
 from phantomdb.query.library.indexes.text.analyzers import LUCENE_ANALYZERS
 from phantomdb.query.library.indexes.text.documents import TextField, TextMapping

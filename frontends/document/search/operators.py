@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.filters.compiler import Filter
     from phantomdb.frontends.document.storage.documents import Documents, Match
     from phantomdb.frontends.document.values import Document
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.plugin import EntryReader
 
 _OPERATORS = ("text", "phrase", "compound")
 _CLAUSES = ("must", "filter", "should", "mustNot")

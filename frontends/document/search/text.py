@@ -15,8 +15,7 @@ from phantomdb.query.library.indexes.text.phrases import PhraseSearch
 if TYPE_CHECKING:
     from phantomdb.frontends.document.filters.compiler import Filter
     from phantomdb.frontends.document.storage.documents import Documents
-    from phantomdb.query._ext.rows.index_search import EntryReader
-    from phantomdb.query.catalog.objects import Index
+    from phantomdb.plugin import EntryReader, Index
 
 _KEY_VALUES = (int, Int64, str, bool, ObjectId, UUID)  # which are stored as they are given
 

@@ -27,7 +27,7 @@ from phantomdb.query.library.types.vectors.documents import vector_of
 if TYPE_CHECKING:
     from phantomdb.frontends.document.expressions.base import Variables
     from phantomdb.frontends.document.storage.documents import Documents, Match
-    from phantomdb.query.catalog.objects import Index, Table
+    from phantomdb.plugin import Index, Table
 
 CANDIDATES_MAX = 10_000
 # By the operator that an index ranks by: Atlas's score for a distance.

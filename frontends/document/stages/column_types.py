@@ -16,7 +16,7 @@ from phantomdb.frontends.document.filters.columns import ColumnOperands, same_or
 from phantomdb.frontends.document.filters.conjuncts import has_operators
 from phantomdb.frontends.document.stages.base import Pipeline
 from phantomdb.frontends.document.values import Document
-from phantomdb.query.values import Type
+from phantomdb.plugin import Type
 
 ID = "_id"
 _FIRST_ID = "_id as first seen"  # a field of a group while its _id is a sort key

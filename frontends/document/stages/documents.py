@@ -34,7 +34,7 @@ from phantomdb.frontends.document.stages.base import (
     stage,
 )
 from phantomdb.frontends.document.values import MISSING, Document
-from phantomdb.query._ext.rows.spilling.spool import spooled
+from phantomdb.plugin import spooled
 
 # -------------------------------------------------------------------- one document at a time
 

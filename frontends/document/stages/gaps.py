@@ -19,7 +19,7 @@ from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.stages.base import Context, Stage, compile_pipeline, stage
 from phantomdb.frontends.document.stages.windows import Rows, partitions, set_window_fields_stage
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
-from phantomdb.query._ext.rows.spilling.spool import spooled
+from phantomdb.plugin import spooled
 
 _DOCUMENTS_MAX = 500_000  # that $densify may add, as in MongoDB
 

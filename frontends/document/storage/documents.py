@@ -19,8 +19,6 @@ from bson import ObjectId
 from msgspec import Struct
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-from phantomdb.core.errors import PhantomError
-from phantomdb.core.support.clock import utc_now
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, ConstraintFailure, DuplicateKey, ShardKeyNotFound
 from phantomdb.frontends.document.expressions.base import CHECK
@@ -33,27 +31,31 @@ from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.storage.sizes import bson_size, check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
 from phantomdb.frontends.document.values import Document
+from phantomdb.plugin import (
+    IntegrityViolation,
+    PhantomError,
+    RowNotWanted,
+    RowStatement,
+    RowTransaction,
+    TableWriter,
+    UniqueViolation,
+    utc_now,
+)
 from phantomdb.query._ext.rows import index_search
 from phantomdb.query._ext.rows.documents.matcher import Matcher
 from phantomdb.query._ext.rows.documents.rows import COUNT, ROWS
 from phantomdb.query._ext.rows.documents.scan import DocumentScan
 from phantomdb.query._ext.rows.row_changes import require_unchanged
 from phantomdb.query.catalog.keys import ROWS_PREFIX
-from phantomdb.query.errors import IntegrityViolation, RowNotWanted, UniqueViolation
 from phantomdb.query.indexes.keys import Row
 from phantomdb.query.tables.capped import CappedLog
 from phantomdb.query.tables.collections import SHARD_KEY, with_old_times
-from phantomdb.query.tables.rows import RowTransaction
-from phantomdb.query.tables.statement import RowStatement
-from phantomdb.query.tables.writer import TableWriter
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.frontends.document.arguments import Hint
+    from phantomdb.plugin import EntryReader, Index, QueryEngine
     from phantomdb.query._ext.rows.documents.writer import DocumentWriter
-    from phantomdb.query._ext.rows.index_search import EntryReader
-    from phantomdb.query.catalog.objects import Index
-    from phantomdb.query.engine import QueryEngine
     from phantomdb.query.library.indexes.text.phrases import PhraseSearch
 
 FIRST_BATCH = 20  # documents read at once: few at first, then more

@@ -13,17 +13,14 @@ from phantomdb.frontends.document.filters.compiler import Filter
 from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
-from phantomdb.query.catalog.rights import denied
+from phantomdb.plugin import QueryError, denied
 from phantomdb.query.enforcement.rows import GuardedRows
-from phantomdb.query.errors import QueryError
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.arguments import Hint
     from phantomdb.frontends.document.values import Document
-    from phantomdb.query._ext.rows.index_search import EntryReader
-    from phantomdb.query.catalog.objects import Index
+    from phantomdb.plugin import EntryReader, Index, Session
     from phantomdb.query.indexes.keys import Row
-    from phantomdb.query.sessions.session import Session
 
 _ONLY_WRITE = ("$set", "$setOnInsert", "$currentDate")  # the operators that do not read what they replace
 

@@ -18,19 +18,16 @@ from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.opening import documents_of
 from phantomdb.frontends.document.storage.sizes import bson_size
 from phantomdb.frontends.document.storage.tables import document_table
+from phantomdb.plugin import IndexState, denied
 from phantomdb.query._ext.rows.large_values.reading import stored_size
-from phantomdb.query.catalog.objects import IndexState
-from phantomdb.query.catalog.rights import denied
 from phantomdb.query.engine.counts import counted
 from phantomdb.query.tables.capped import CappedLog
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
-    from phantomdb.query.catalog.objects import Table
+    from phantomdb.plugin import RowTransaction, Session, Table
     from phantomdb.query.indexes.keys import Row
     from phantomdb.query.indexes.layout import IndexLayout as EntryLayout
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
 
 MEASURED_ROWS = 100_000
 SAMPLE_RUNS, RUN_ROWS = 200, 10  # neighbours, so that a pattern which repeats is not met at the same place each time

@@ -9,15 +9,10 @@ from pymongo.errors import InvalidName
 from phantomdb.frontends.document.errors import CommandNotSupportedOnView
 from phantomdb.frontends.document.indexes.names import stored_name
 from phantomdb.frontends.document.values import Document, decode_value
-from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, PipelineView, Table
-from phantomdb.query.errors import UndefinedSchema, WrongObjectType
-from phantomdb.query.roles import Role
-from phantomdb.query.sessions.ddl import Definitions
+from phantomdb.plugin import TEMPORARY_SCHEMA, Definitions, PipelineView, Role, Table, UndefinedSchema, WrongObjectType
 
 if TYPE_CHECKING:
-    from phantomdb.query.catalog.catalog import Catalog
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
+    from phantomdb.plugin import Catalog, RowTransaction, Session
 
 
 def schemas(session: Session, catalog: Catalog) -> list[int]:

@@ -8,10 +8,8 @@ from phantomdb.frontends.document.storage.documents import Documents, PlainDocum
 from phantomdb.frontends.document.storage.tables import document_table
 
 if TYPE_CHECKING:
-    from phantomdb.query.catalog.objects import Table
+    from phantomdb.plugin import RowTransaction, Session, Table
     from phantomdb.query.enforcement.rows import GuardedRows
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.tables.rows import RowTransaction
 
 
 def documents_of(session: Session, rows: RowTransaction, table: Table) -> Documents:

@@ -15,7 +15,7 @@ import datetime
 import itertools
 import math
 import re
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any, NamedTuple, cast
 
@@ -23,8 +23,6 @@ from bson import MinKey, ObjectId, Regex
 from bson.json_util import loads
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec.document import decode as decode_document
-from phantomdb.core._ext.codec.document import encode as encode_document
 from phantomdb.frontends.document import datetimes, values
 from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.column_order import TypedText, has_own_order
@@ -37,25 +35,35 @@ from phantomdb.frontends.document.indexes.labels import label_of
 from phantomdb.frontends.document.indexes.names import ID_INDEX, shown_name
 from phantomdb.frontends.document.indexes.partial import has_all
 from phantomdb.frontends.document.values import MISSING, Document
-from phantomdb.query.catalog.objects import FLEXIBLE_KEY, Index, IndexState, Table
+from phantomdb.plugin import (
+    ANY,
+    DEFAULT,
+    FLEXIBLE_KEY,
+    HIDDEN,
+    JSON,
+    JSON_NULL,
+    Bounded,
+    DatatypeMismatch,
+    Index,
+    IndexState,
+    Kind,
+    OrderedKeys,
+    QueryEngine,
+    QueryError,
+    Table,
+    Type,
+    Value,
+    assigned,
+    decode_document,
+    encode_document,
+)
 from phantomdb.query.catalog.references import path_of
-from phantomdb.query.engine import QueryEngine
-from phantomdb.query.errors import QueryError
 from phantomdb.query.indexes.documents import tree_in
 from phantomdb.query.indexes.formats import is_outdated
-from phantomdb.query.indexes.keys import ByteRange, OrderedKeys, Row
-from phantomdb.query.support.bounded import Bounded
-from phantomdb.query.support.library_contents import service
+from phantomdb.query.indexes.keys import ByteRange, Row
 from phantomdb.query.tables.class_ranges import class_range, denied_ranges
 from phantomdb.query.tables.collections import is_exact_in_keys, with_old_times
 from phantomdb.query.tables.layout import TableLayout
-from phantomdb.query.tables.rows import DEFAULT, HIDDEN
-from phantomdb.query.values import ANY, JSON, JSON_NULL, Kind, Type, Value
-from phantomdb.query.values.casts import caster
-from phantomdb.query.values.coercion import Context as CastContext
-from phantomdb.query.values.coercion import can_cast
-from phantomdb.query.values.dynamic_types import type_of
-from phantomdb.query.values.json_text import store_in_order as json_of_document
 from phantomdb.query.values.outputs import document_rows
 
 CACHED_SHAPES = 200  # of filters, with the access paths that access.py has chosen for them
@@ -558,24 +566,15 @@ def _upper(value: object, kind: Kind = Kind.TIMESTAMPTZ) -> Value:
 
 def _assigned(name: str, value: object, target: Type) -> Any:
     """A value of a document converted for a column. TypeMismatch, and the errors of casts."""
-    if target.kind is Kind.JSON:
-        return value
-    if target.is_json:
-        return json_of_document(value)
     if isinstance(value, list) and target.element is not None:
         element = target.element
         return [None if item is None else _assigned(name, item, element) for item in value]
-    if target.list_type is not None:
-        elements_of = cast("Callable[[object], list[float] | None]", service("elements of a vector"))
-        if (elements := elements_of(value)) is not None:
-            return caster(target.list_type, target, False)(elements)
     if isinstance(value, datetime.date) and target.kind in datetimes.KINDS:  # in UTC, as it is read
         value = datetimes.as_kind(datetimes.in_utc(value), target.kind)
-    source = type_of(value)
-    how = CastContext.ASSIGNMENT if target.is_primitive else CastContext.EXPLICIT
-    if not can_cast(source, target, how):
-        raise TypeMismatch(f'column "{name}" is of type {target}, the value is of type {source}')
-    return caster(source, target, False)(value)
+    try:
+        return assigned(value, target)
+    except DatatypeMismatch as error:
+        raise TypeMismatch(f'column "{name}" is of type {target}, {error}') from None
 
 
 def _exactly(value: object, target: Type) -> Any:

@@ -10,7 +10,7 @@ from phantomdb.frontends.document.column_order import below, equated, ordered, r
 from phantomdb.frontends.document.filters.columns import ColumnOperands, same_or
 from phantomdb.frontends.document.stages.base import Pipeline
 from phantomdb.frontends.document.stages.column_types import in_column_types
-from phantomdb.query.values import Type
+from phantomdb.plugin import Type
 
 Update = Mapping[str, Any] | Pipeline
 ArrayFilters = Sequence[Mapping[str, object]] | None

@@ -12,7 +12,6 @@ from typing import Any
 from bson import Timestamp
 from msgspec import Struct
 
-from phantomdb.core.support.clock import utc_now
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.column_order import order_key_in, types_in, unmarked
 from phantomdb.frontends.document.errors import BadValue, FailedToParse, TypeMismatch
@@ -23,6 +22,7 @@ from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.paths import Change
 from phantomdb.frontends.document.sorting import compile_element_sort, direction
 from phantomdb.frontends.document.values import MISSING, order_key, stored
+from phantomdb.plugin import utc_now
 
 
 class Operation(Struct, frozen=True):

@@ -18,9 +18,9 @@ from phantomdb.frontends.document.storage.sizes import OPTIONS
 from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire.messages import MESSAGE, sendable
 from phantomdb.frontends.document.wire.profile import profiles_of
+from phantomdb.plugin import Bounded
 from phantomdb.query._ext.rows.row_reader import STALE
 from phantomdb.query.prepared.fallbacks import FALLBACK_ERRORS
-from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.collection import Collection

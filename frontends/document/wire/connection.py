@@ -13,7 +13,6 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors import CorruptionError, NotLeader, PhantomError
 from phantomdb.frontends.document.errors import DocumentTooLarge
 from phantomdb.frontends.document.pipelines import writes
 from phantomdb.frontends.document.storage.sizes import limited_sizes
@@ -26,13 +25,12 @@ from phantomdb.frontends.document.wire.context import Context
 from phantomdb.frontends.document.wire.failures import AuthenticationFailed, CommandNotFound, failure
 from phantomdb.frontends.document.wire.messages import Request, answer, answer_to_head, has_message, heartbeat, requests
 from phantomdb.frontends.document.wire.shared import Shared
-from phantomdb.query.roles import Role
-from phantomdb.query.support.cancellation import Cancellation
+from phantomdb.plugin import Cancellation, CorruptionError, NotLeader, PhantomError, Role
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.wire.node import Node
     from phantomdb.frontends.document.wire.sessions import ClientSession
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Session
 
 Run = Callable[[Context, Command], Document]
 _COMMANDS: dict[str, Run] = {

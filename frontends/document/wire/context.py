@@ -9,14 +9,12 @@ from phantomdb.frontends.document.calls.runner import without_receipt
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.wire.cursors import FIRST_BATCH, Cursors, OpenCursor, batch_answer
-from phantomdb.query.roles import Role
-from phantomdb.query.sessions.ddl import Definitions
-from phantomdb.query.support.bounded import Bounded
+from phantomdb.plugin import Bounded, Definitions, Role
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.wire.command import Command
-    from phantomdb.query.sessions.session import Session
+    from phantomdb.plugin import Session
 
 COLLECTIONS_MAX = 1000  # that a context caches
 

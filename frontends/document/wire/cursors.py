@@ -19,8 +19,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
     from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.watching import ChangeStream
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.support.cancellation import Cancellation
+    from phantomdb.plugin import Cancellation, Session
 
 IDLE_S = 600.0  # after which an idle cursor is closed, as in MongoDB
 LOOK_S = 0.25  # between two looks of a waiting change stream whether its node still leads

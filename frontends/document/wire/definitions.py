@@ -13,8 +13,7 @@ from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.names import schemas
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
-from phantomdb.query.sessions.ddl import Definitions
-from phantomdb.query.tables.rows import RowTransaction
+from phantomdb.plugin import Definitions, RowTransaction
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document

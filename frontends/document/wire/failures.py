@@ -7,9 +7,18 @@ from typing import TYPE_CHECKING
 from bson.errors import BSONError
 from pymongo.errors import BulkWriteError, OperationFailure, PyMongoError
 
-from phantomdb.core.errors import CommitUnknown, DatabaseClosed, FeedLost, LimitExceeded, NotLeader, RetryableConflict
 from phantomdb.frontends.document.errors import DocumentError
-from phantomdb.query.errors import InsufficientPrivilege, StatementCancelled, StatementTimeout
+from phantomdb.plugin import (
+    CommitUnknown,
+    DatabaseClosed,
+    FeedLost,
+    InsufficientPrivilege,
+    LimitExceeded,
+    NotLeader,
+    RetryableConflict,
+    StatementCancelled,
+    StatementTimeout,
+)
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document

@@ -15,9 +15,9 @@ import bson
 from bson.dbref import DBRef
 from bson.raw_bson import RawBSONDocument
 
-from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.frontends.document.errors import DocumentTooLarge
 from phantomdb.frontends.document.storage.sizes import OPTIONS
+from phantomdb.plugin import CorruptionError, LimitExceeded
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document

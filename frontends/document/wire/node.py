@@ -9,8 +9,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
     from phantomdb.frontends.document.wire.command import Command, Subject
     from phantomdb.frontends.document.wire.messages import Request
-    from phantomdb.query.sessions.session import Session
-    from phantomdb.query.support.cancellation import Cancellation
+    from phantomdb.plugin import Cancellation, Session
 
 
 class Topology(NamedTuple):

@@ -12,11 +12,10 @@ import threading
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
-from phantomdb.query.roles import Role
+from phantomdb.plugin import PhantomError, Role
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document

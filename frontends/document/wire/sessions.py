@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.wire.command import Subject
     from phantomdb.frontends.document.wire.context import Context
     from phantomdb.frontends.document.wire.node import Node
-    from phantomdb.query.support.cancellation import Cancellation
+    from phantomdb.plugin import Cancellation
 
 IDLE_MINUTES = 30  # after which a session is forgotten, as in MongoDB
 ORPHAN_S = 60.0  # how long a transaction waits once its last connection has closed

@@ -12,9 +12,9 @@ import weakref
 from collections import Counter
 from contextlib import suppress
 
-from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.document.wire.cursors import Cursors
 from phantomdb.frontends.document.wire.sessions import ClientSessions
+from phantomdb.plugin import PhantomError
 
 EXPIRE_S = 10.0  # between two looks for what has expired
 OPERATIONS = ("insert", "query", "update", "delete", "getmore", "command")  # as serverStatus counts commands

@@ -31,8 +31,6 @@ from phantomdb.query.executors.rows.estimates import distinct_count
 from phantomdb.query.executors.rows.groups import Collect, by_groups
 from phantomdb.query.executors.rows.parts import (
     GOOD_COST,
-    ROW_COST,
-    SORT_COST,
     Assembly,
     Detail,
     NotForRows,
@@ -44,6 +42,7 @@ from phantomdb.query.executors.rows.parts import (
 from phantomdb.query.executors.rows.sorted_aggregates import inputs_of, sorted_aggregate, state_maker, takes_stored
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import resolve
+from phantomdb.query.indexes.access import ROW_COST, SORT_COST
 from phantomdb.query.planning.optimizer.pushdown import push_into
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.evaluate import as_stored

@@ -22,8 +22,9 @@ from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.catalog.objects import View
 from phantomdb.query.changes.compile import compile_change
 from phantomdb.query.changes.together import Changes, Frame
-from phantomdb.query.executors.rows.parts import ROW_COST, Assembly, Detail, PhysicalNode, Preparer
+from phantomdb.query.executors.rows.parts import Assembly, Detail, PhysicalNode, Preparer
 from phantomdb.query.functions.properties import RANGE_COMPARISONS, Operation
+from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import COMMON, LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.query.plans.rewrite import outputs, walk

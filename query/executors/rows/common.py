@@ -18,15 +18,8 @@ from msgspec.structs import replace
 
 from phantomdb.query._ext.rows.common_rows import CommonRows, CommonScanRows, WithRows
 from phantomdb.query._ext.rows.row_operators import Operator
-from phantomdb.query.executors.rows.parts import (
-    GOOD_COST,
-    ROW_COST,
-    Assembly,
-    NotForRows,
-    PhysicalNode,
-    Preference,
-    Preparer,
-)
+from phantomdb.query.executors.rows.parts import GOOD_COST, Assembly, NotForRows, PhysicalNode, Preference, Preparer
+from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import COMMON, LOCKS, SUBQUERY, VOLATILE, facts
 from phantomdb.query.plans.rewrite import walk, with_parts

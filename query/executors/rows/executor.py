@@ -36,7 +36,6 @@ from phantomdb.query.executors.rows.ahead import ahead, first_rows, without_effe
 from phantomdb.query.executors.rows.common import CommonTables, with_dependencies
 from phantomdb.query.executors.rows.parts import (
     GOOD_COST,
-    ROW_COST,
     Assembly,
     Best,
     NodeSummary,
@@ -47,6 +46,7 @@ from phantomdb.query.executors.rows.parts import (
     cost_of_all,
 )
 from phantomdb.query.functions.properties import ARITHMETIC, COMPARING, Operation
+from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.planning.optimizer import optimize
 from phantomdb.query.planning.optimizer.constants import constant_truth
 from phantomdb.query.planning.optimizer.pushdown import push_into

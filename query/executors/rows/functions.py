@@ -12,9 +12,10 @@ from phantomdb.query._ext.rows.row_operators import INNER, FunctionRows, NestedL
 from phantomdb.query._ext.rows.spilling.spool import Spool, spooled
 from phantomdb.query._ext.values.row_expressions import FunctionValue
 from phantomdb.query.errors import DatetimeOutOfRange, QueryError
-from phantomdb.query.executors.rows.parts import ROW_COST, Assembly, NotForRows, PhysicalNode, Preference, Preparer
+from phantomdb.query.executors.rows.parts import Assembly, NotForRows, PhysicalNode, Preference, Preparer
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import FunctionKind, Volatility, resolve
+from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import facts
 from phantomdb.query.plans.rewrite import outputs

@@ -13,15 +13,8 @@ from collections.abc import Callable
 from phantomdb.query._ext.rows.row_collectors import EachGroup, GroupRows
 from phantomdb.query._ext.rows.row_operators import Operator
 from phantomdb.query.executors.rows.estimates import distinct_count
-from phantomdb.query.executors.rows.parts import (
-    ROW_COST,
-    Assembly,
-    NotForRows,
-    OrderKey,
-    PhysicalNode,
-    Preference,
-    Preparer,
-)
+from phantomdb.query.executors.rows.parts import Assembly, NotForRows, OrderKey, PhysicalNode, Preference, Preparer
+from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.plans import plan
 
 ASSUMED_GROUPS = 200.0  # of a column without statistics

@@ -24,7 +24,6 @@ from phantomdb.query.executors.rows.common import once_for_a_run
 from phantomdb.query.executors.rows.estimates import distinct_count
 from phantomdb.query.executors.rows.parts import (
     GOOD_COST,
-    ROW_COST,
     Assembly,
     Detail,
     NotForRows,
@@ -34,6 +33,7 @@ from phantomdb.query.executors.rows.parts import (
 )
 from phantomdb.query.executors.rows.sorts import sorted_by
 from phantomdb.query.functions.properties import RANGE_COMPARISONS, Operation
+from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.indexes.implication import is_told_by_equality
 from phantomdb.query.indexes.terms import widened
 from phantomdb.query.planning.access import is_any_keyed

@@ -13,7 +13,8 @@ from phantomdb.query._ext.rows.row_operators import FilterRows, Operator
 from phantomdb.query._ext.rows.statement_reads import UntrackedRows
 from phantomdb.query._ext.values.row_expressions import RowExpression, RowFunction
 from phantomdb.query.changes.locking import RowLocker
-from phantomdb.query.executors.rows.parts import ROW_COST, Assembly, Detail, PhysicalNode, Preference, Preparer
+from phantomdb.query.executors.rows.parts import Assembly, Detail, PhysicalNode, Preference, Preparer
+from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import EFFECTS, LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.query.plans.rewrite import walk

@@ -10,7 +10,8 @@ from collections.abc import Sequence
 
 from phantomdb.query._ext.rows.row_collectors import DistinctRows, MergeRows
 from phantomdb.query._ext.rows.row_operators import Operator
-from phantomdb.query.executors.rows.parts import ROW_COST, Assembly, OrderKey, PhysicalNode, cost_of_all
+from phantomdb.query.executors.rows.parts import Assembly, OrderKey, PhysicalNode, cost_of_all
+from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.plans import plan
 from phantomdb.query.values.ordering import compared_by
 

@@ -30,6 +30,7 @@ from phantomdb.query._ext.values.row_expressions import (
 )
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.errors import FeatureNotSupported
+from phantomdb.query.indexes.access import SORT_COST
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.constants import CONTAINERS, copy_of, may_share
 from phantomdb.query.plans.evaluate import compile_expression
@@ -48,8 +49,6 @@ if TYPE_CHECKING:
     from phantomdb.query.tables.layout import TableLayout
 
 # The unit of cost is one row of a table read in key order.
-SORT_COST = 0.5  # for each row that is stored and sorted
-ROW_COST = 0.2  # for each row that is computed, tested or joined
 SKIP_COST = 0.05  # for each row of a scan that OFFSET skips
 REMEMBERED_COST = 6.0  # of a correlated subquery, from which its results are kept: memos.py
 GOOD_COST = 200.0  # up to which a second way to run a node would save less than it takes to plan it

@@ -24,7 +24,6 @@ from phantomdb.query._ext.rows.ranked_rounds import RankedRounds
 from phantomdb.query._ext.rows.row_operators import Operator
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.executors.rows.parts import (
-    ROW_COST,
     Assembly,
     Best,
     NotForRows,
@@ -34,6 +33,7 @@ from phantomdb.query.executors.rows.parts import (
     RankedBy,
 )
 from phantomdb.query.functions.properties import RANKINGS
+from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.indexes.registry import method_of
 from phantomdb.query.planning.hints import KEEPS_LEFT, KEEPS_RIGHT, in_input
 from phantomdb.query.planning.optimizer.pushdown import push_into

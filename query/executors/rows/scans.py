@@ -33,8 +33,6 @@ from phantomdb.query.executors.rows.ahead import MOST_ROWS
 from phantomdb.query.executors.rows.lookups import lookup
 from phantomdb.query.executors.rows.parts import (
     GOOD_COST,
-    ROW_COST,
-    SORT_COST,
     Assembly,
     Detail,
     PhysicalNode,
@@ -45,7 +43,7 @@ from phantomdb.query.executors.rows.parts import (
 )
 from phantomdb.query.executors.rows.row_keys import by_ctid
 from phantomdb.query.functions.properties import Operation
-from phantomdb.query.indexes.access import START_COST, Access, KeyColumn
+from phantomdb.query.indexes.access import ROW_COST, SORT_COST, START_COST, Access, KeyColumn
 from phantomdb.query.indexes.implication import is_told_by_equality
 from phantomdb.query.indexes.keys import OrderedKeys
 from phantomdb.query.indexes.layout import IndexLayout

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from phantomdb.query._ext.rows.best_rows import AdaptiveScan
 from phantomdb.query._ext.rows.index_search import RankedRead, Searcher, SearchRead
-from phantomdb.query.executors.rows.parts import ROW_COST, Detail, NotForRows, PhysicalNode, cost_of_all
-from phantomdb.query.indexes.access import START_COST
+from phantomdb.query.executors.rows.parts import Detail, NotForRows, PhysicalNode, cost_of_all
+from phantomdb.query.indexes.access import ROW_COST, START_COST
 from phantomdb.query.indexes.keys import ID_BYTES
 from phantomdb.query.indexes.method import IndexMethod, Search
 from phantomdb.query.indexes.registry import method_of

@@ -11,16 +11,9 @@ from phantomdb.query._ext.rows.row_operators import ComputeRows, Operator
 from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
 from phantomdb.query._ext.values.row_expressions import ColumnValue, Constant
 from phantomdb.query.executors.rows.merges import merged
-from phantomdb.query.executors.rows.parts import (
-    ROW_COST,
-    SORT_COST,
-    Assembly,
-    NotForRows,
-    PhysicalNode,
-    Preference,
-    Preparer,
-)
+from phantomdb.query.executors.rows.parts import Assembly, NotForRows, PhysicalNode, Preference, Preparer
 from phantomdb.query.executors.rows.sorts import sorted_by
+from phantomdb.query.indexes.access import ROW_COST, SORT_COST
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import EFFECTS, LOCKS, VOLATILE, facts
 from phantomdb.query.values.ordering import row_key

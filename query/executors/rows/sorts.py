@@ -20,7 +20,6 @@ from phantomdb.query.executors.rows.common import once_for_a_run
 from phantomdb.query.executors.rows.groups import Collect, by_groups
 from phantomdb.query.executors.rows.parts import (
     SKIP_COST,
-    SORT_COST,
     Assembly,
     Detail,
     OrderKey,
@@ -29,6 +28,7 @@ from phantomdb.query.executors.rows.parts import (
     Preparer,
     cost_of_all,
 )
+from phantomdb.query.indexes.access import SORT_COST
 from phantomdb.query.planning.optimizer.constants import fold_case
 from phantomdb.query.planning.optimizer.effects import after_sort
 from phantomdb.query.plans import plan

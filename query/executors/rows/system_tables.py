@@ -17,9 +17,10 @@ from typing import Any, NamedTuple
 from phantomdb.query import context
 from phantomdb.query._ext.rows.row_operators import FunctionRows, Operator
 from phantomdb.query.catalog.virtual import Values, Viewpoint, VirtualRows, grouped
-from phantomdb.query.executors.rows.parts import ROW_COST, Assembly, PhysicalNode, Preparer
+from phantomdb.query.executors.rows.parts import Assembly, PhysicalNode, Preparer
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import resolve
+from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.conditions import conjuncts
 from phantomdb.query.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts

@@ -17,8 +17,6 @@ from phantomdb.query._ext.rows.row_collectors import WindowRows
 from phantomdb.query._ext.rows.row_operators import Operator
 from phantomdb.query.executors.rows.estimates import distinct_count
 from phantomdb.query.executors.rows.parts import (
-    ROW_COST,
-    SORT_COST,
     Assembly,
     Detail,
     OrderKey,
@@ -30,6 +28,7 @@ from phantomdb.query.executors.rows.parts import (
 from phantomdb.query.executors.rows.sorts import estimated_count, order_of, sorted_by
 from phantomdb.query.executors.rows.window_calls import WindowFunction
 from phantomdb.query.functions.properties import RANGE_COMPARISONS, RANKINGS
+from phantomdb.query.indexes.access import ROW_COST, SORT_COST
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.conditions import Conditions
 from phantomdb.query.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts

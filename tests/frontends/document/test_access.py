@@ -16,6 +16,7 @@ from phantomdb.frontends.document.calls.operations import Delete, Update
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import fixed_start
 from phantomdb.frontends.document.indexes import access
+from phantomdb.query.planning import comparisons
 
 
 @pytest.fixture
@@ -283,13 +284,13 @@ def test_an_or_over_one_path_compiles_like_in() -> None:
 
 def test_a_long_list_for_all_is_planned_once(monkeypatch: pytest.MonkeyPatch) -> None:
     calls: list[int] = []
-    original = access.candidates_for_terms
+    original = comparisons.candidates_for_terms
 
     def counted(*given: Any) -> Any:
         calls.append(1)
         return original(*given)
 
-    monkeypatch.setattr(access, "candidates_for_terms", counted)
+    monkeypatch.setattr(comparisons, "candidates_for_terms", counted)
     with phantomdb.open(":memory:") as db:
         found = db.collection("thing")
         found.insert_many([{"_id": 1, "tags": list(range(300))}, {"_id": 2, "tags": [1]}])
