@@ -15,7 +15,6 @@ from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.calls.operations import Delete, Update
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import fixed_start
-from phantomdb.frontends.document.indexes import access
 from phantomdb.query.planning import comparisons
 
 
@@ -296,4 +295,4 @@ def test_a_long_list_for_all_is_planned_once(monkeypatch: pytest.MonkeyPatch) ->
         found.insert_many([{"_id": 1, "tags": list(range(300))}, {"_id": 2, "tags": [1]}])
         found.create_index("tags")
         assert [one["_id"] for one in found.find({"tags": {"$all": list(range(300))}})] == [1]
-    assert len(calls) <= 1 + access.MOST_ALIKE
+    assert len(calls) <= 1 + comparisons.MOST_ALIKE
