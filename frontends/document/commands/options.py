@@ -207,7 +207,7 @@ def _change_table(session: Session, rows: RowTransaction, table: Table, options:
     return {}
 
 
-def _change_validation(rows: RowTransaction, table: Table, options: Mapping[str, object]) -> None:
+def _change_validation(session: Session, rows: RowTransaction, table: Table, options: Mapping[str, object]) -> None:
     """Changes the validator of a collection. As in MongoDB, its level and action are shown from now on, even if they
     are the defaults."""
     if not table.is_flexible:
