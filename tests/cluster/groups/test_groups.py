@@ -67,7 +67,10 @@ def test_a_leader_raises_the_format_that_the_first_release_has_stored(
     try:
         eventually(lambda: status(first)["format"] == members.FORMAT_OF_GROUPS)
         with phantomdb.connect(f"phantomdb://{second.address}") as db:
-            assert db.sql("CREATE TABLE t AS SELECT 1; TABLE t").scalar() == 1
+            db.kv.put(b"key", b"1")
+            assert db.kv.get(b"key") == b"1"
+            with pytest.raises(phantomdb.PhantomError, match="cluster finalize"):
+                db.sql("CREATE TABLE t AS SELECT 1")
     finally:
         second.close()
         first.close()
