@@ -19,7 +19,7 @@ from collections.abc import Callable, Container, Iterable, Iterator
 from enum import StrEnum
 from itertools import starmap
 
-from msgspec import Struct, field
+from msgspec import field
 from msgspec.structs import replace
 
 from phantomdb.query.catalog.keys import LARGE_VALUES
@@ -594,7 +594,7 @@ class Table(PublicStruct, frozen=True):
         return replace(self, indexes=(*others, index))
 
 
-class Relationship(Struct, frozen=True):
+class Relationship(PublicStruct, frozen=True):
     """The values at `places` of a row of `table` equal those at `target_places` of rows of `target`. `is_unique`: at
     most one row of `target` has them."""
 

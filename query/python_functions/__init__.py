@@ -11,5 +11,5 @@ unset.py           the value of an input that a request has left out
 calls.py           what the executors call; results.py checks what comes back, and batches.py speaks Arrow
 
 How a plan names such a function is in query/functions/python_declarations.py. No room of query/ imports this one: the
-registry of functions loads calls.py by its index. It may import plans, the catalog, rights and the engine.
+registry of functions gets calls.py as a service. It may import plans, the catalog, rights and the engine.
 """

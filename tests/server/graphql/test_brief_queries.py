@@ -12,6 +12,7 @@ import pytest
 import phantomdb
 from phantomdb.frontends.graphql import brief
 from phantomdb.query.execution.plan_cache import PREPARED_QUERIES
+from phantomdb.query.prepared import inline_queries
 from phantomdb.server.requests.execution import Execution
 from tests.support.server.served import Client, served
 from tests.support.server.tokens import NOTES, bearer, key_file, notes, token
@@ -152,7 +153,7 @@ def test_a_new_definition_counts_at_once(asker: Asker, query: str) -> None:
 
 def test_all_fields_read_one_snapshot(asker: Asker, monkeypatch: pytest.MonkeyPatch) -> None:
     asker.repeated(TWO_FIELDS)
-    prepared, database = brief._prepared, asker.client.service.database
+    prepared, database = inline_queries._prepared, asker.client.service.database
 
     def with_a_change(*arguments: Any) -> Any:
         writer = threading.Thread(target=database.sql, args=("UPDATE author SET name = 'other' WHERE id = 1",))
@@ -160,7 +161,7 @@ def test_all_fields_read_one_snapshot(asker: Asker, monkeypatch: pytest.MonkeyPa
         writer.join()
         return prepared(*arguments)
 
-    monkeypatch.setattr(brief, "_prepared", with_a_change)
+    monkeypatch.setattr(inline_queries, "_prepared", with_a_change)
     assert asker.ask(TWO_FIELDS) == ({"a": {"title": "post 1"}, "b": {"name": "author 1"}}, "loop")
 
 
