@@ -20,12 +20,12 @@ from phantomdb.query.tables.constraints import Departure, Reference
 from phantomdb.query.values import BOOL, TEXT, Composite, Enumeration, Type
 
 OFFERED = [
-    "core.types",
-    "core.plans.plan",
-    "core.functions.registry",
-    "core.catalog.objects",
-    "core.catalog.constraints",
-    "core.catalog.definition",
+    "query.types",
+    "query.plans.plan",
+    "query.functions.registry",
+    "query.catalog.objects",
+    "query.catalog.constraints",
+    "query.catalog.definition",
     "frontends.graphql.limits",
 ]
 
