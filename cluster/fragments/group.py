@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from phantomdb.cluster.fragments.locality import names_tenant
 from phantomdb.cluster.fragments.messages import WRITES_BYTES, Answer, Declined, Start
 from phantomdb.cluster.fragments.row_sets import RowCodec, RowSet
-from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
 from phantomdb.core._ext.storage.sharding.batches import decode, encode_range, reads_of
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import DatabaseClosed, PhantomError

@@ -34,7 +34,7 @@ from phantomdb.query.tables.sharding_rules import hashed_positions
 from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.engine.engine import Engine
 
 Rows = list[tuple[Any, ...]]
 SLACK = 1.5  # a group is asked for so many times its share, so that chance seldom causes another trip

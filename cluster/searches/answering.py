@@ -26,7 +26,7 @@ from phantomdb.query.plans import plan
 from phantomdb.query.values import BOOL
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.engine.engine import Engine
 
 T = TypeVar("T")
 SEARCH_S = 5.0  # nobody can cancel a search here; a longer one is left to the statement's node

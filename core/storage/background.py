@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.control import COMPACT, FLUSH, LOG, STOP
+from phantomdb.core._ext.storage.engine.control import COMPACT, FLUSH, LOG, STOP
 from phantomdb.core._ext.storage.tree.compaction import Cancel, CompactionCancelled, RateLimiter, write_tables
 from phantomdb.core._ext.storage.tree.handover import hand_over
 from phantomdb.core._ext.support.status import CORRUPTION, IO_ERROR, NO_MEMORY, NO_SPACE

@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core.storage.snapshots import local_snapshot
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.engine.engine import Engine
     from phantomdb.core._ext.storage.sstable.table import TableHandle
     from phantomdb.core.storage.tree import TableMeta
 

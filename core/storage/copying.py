@@ -8,7 +8,7 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.disk.files import BridgedFileSystem
-from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
 from phantomdb.core.errors import CorruptionError, SnapshotTooOld
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.building import building, discard, write_api_keys

@@ -20,8 +20,8 @@ import msgspec
 from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.hashing import crc32c_of
-from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.storage.file_names import HISTORY
 from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.core.storage.stored_options import PREFIX

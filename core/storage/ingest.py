@@ -24,9 +24,9 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.control import COMPACT
+from phantomdb.core._ext.storage.engine.control import COMPACT
 from phantomdb.core._ext.storage.sstable.writer import write_table
-from phantomdb.core._ext.storage.tree.ingest import IngestWriter
+from phantomdb.core._ext.storage.transactions.ingest import IngestWriter
 from phantomdb.core.errors import PhantomError, StorageError, SyncFailed
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.locks.holder import LockHolder

@@ -25,8 +25,8 @@ from typing import TYPE_CHECKING
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.constants import KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.disk.files import WRITE, FileSystem
+from phantomdb.core._ext.storage.engine.constants import KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.hashing import hash_prefix_of
 from phantomdb.core._ext.storage.log.salvage import salvage_segment
 from phantomdb.core._ext.storage.sstable.file import TableFile

@@ -24,8 +24,8 @@ import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final, Protocol
 
-from phantomdb.core._ext.storage.control import COMPACT, LOG, EngineControl
 from phantomdb.core._ext.storage.disk.files import CREATE, File, FileSystem
+from phantomdb.core._ext.storage.engine.control import COMPACT, LOG, EngineControl
 from phantomdb.core.errors import DatabaseClosed, StorageError
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.file_names import run_name

@@ -21,7 +21,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
-from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
 from phantomdb.core.errors import ClockWasAhead, InvalidArgument, NodeFolder, PhantomError, StorageError, note_exit
 from phantomdb.core.storage import picker, stored_options
 from phantomdb.core.storage.background import Background

@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.control import EngineControl
 from phantomdb.core._ext.storage.disk.files import BridgedFileSystem, FileSystem, PosixFileSystem
 from phantomdb.core._ext.storage.disk.folders import FolderLock
-from phantomdb.core._ext.storage.engine import DURABILITIES, Engine
-from phantomdb.core._ext.storage.log.replay import recover
+from phantomdb.core._ext.storage.engine.control import EngineControl
+from phantomdb.core._ext.storage.engine.engine import DURABILITIES, Engine
+from phantomdb.core._ext.storage.engine.replay import recover
 from phantomdb.core._ext.storage.sstable.table import TableHandle
 from phantomdb.core.errors import (
     CorruptionError,

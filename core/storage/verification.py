@@ -23,8 +23,8 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.constants import KIND_POINTER, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core._ext.storage.engine.constants import KIND_POINTER, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core._ext.storage.log.salvage import check_records, replay_log
 from phantomdb.core._ext.storage.sstable.file import TableFile

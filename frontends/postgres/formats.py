@@ -17,7 +17,7 @@ from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViola
 from phantomdb.frontends.postgres.nul_characters import is_dump, warning_for
 from phantomdb.frontends.sql.statements import Columns
 from phantomdb.frontends.sql.system.types import type_modifier
-from phantomdb.query._ext.values.dates import session_zone
+from phantomdb.query._ext.values.kernels.dates import session_zone
 from phantomdb.query._ext.wire.field_reader import FieldReader, ValueReader
 from phantomdb.query._ext.wire.field_writer import WATCH_BYTE, WATCH_ESCAPES, FieldWriter, RowWriter
 from phantomdb.query.basic_types.containers import shown_oid, shown_type

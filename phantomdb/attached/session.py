@@ -18,7 +18,7 @@ from phantomdb.attached.messages import GiveBack, Handlers, Kept, Needs, Welcome
 from phantomdb.cluster.leading_table import Workers
 from phantomdb.cluster.locks.messages import STRONG, Strong, Weak
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
-from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
 from phantomdb.core._ext.storage.transactions import row_locks
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError, SnapshotTooOld

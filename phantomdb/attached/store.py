@@ -20,7 +20,7 @@ from phantomdb.attached.messages import Kept, Welcome
 from phantomdb.attached.terms import WorkerTerm
 from phantomdb.cluster.locks import messages as lock_messages
 from phantomdb.cluster.locks.messages import Strong, Who
-from phantomdb.core._ext.storage.engine import DURABILITIES
+from phantomdb.core._ext.storage.engine.engine import DURABILITIES
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.attachments import path_by_descriptor

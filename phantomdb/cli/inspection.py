@@ -22,8 +22,8 @@ from phantomdb.cli.output import (
     text_of,
     time_of,
 )
-from phantomdb.core._ext.storage.constants import KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
+from phantomdb.core._ext.storage.engine.constants import KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from phantomdb.core.errors import FileMissing, InvalidArgument
 from phantomdb.core.storage.file_names import CURRENT, FORMAT
 from phantomdb.core.storage.manifest import Manifest, check_format, decode_edit, read_records

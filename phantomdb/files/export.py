@@ -19,7 +19,7 @@ from typing import IO, TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core.errors import StorageError
 from phantomdb.files.files import opened
-from phantomdb.query._ext.values.dates import session_zone
+from phantomdb.query._ext.values.kernels.dates import session_zone
 from phantomdb.query._ext.wire.field_writer import WATCH_ESCAPES, Columns, LineFormat, RowWriter
 from phantomdb.query.errors import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
 from phantomdb.query.loading.column_names import unique_names

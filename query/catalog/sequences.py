@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Literal, TypeVar
 from msgspec import DecodeError, msgpack
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NotLeader, PhantomError
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.query._ext.rows.counters import Counter

@@ -36,8 +36,8 @@ from phantomdb.query.tables.rows import DEFAULT
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.rows.row_changes import RowChange
-    from phantomdb.query._ext.rows.row_writer import Unfinished
+    from phantomdb.query._ext.rows.writing.row_changes import RowChange
+    from phantomdb.query._ext.rows.writing.row_writer import Unfinished
     from phantomdb.query.changes.instead import ViewChange
     from phantomdb.query.changes.merges import RowMerge
     from phantomdb.query.changes.policies import RowChecks, RunQuery

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.row_writer import RowWriter, Unfinished
-from phantomdb.query._ext.rows.statement_end import finish, has_work
 from phantomdb.query._ext.rows.statement_reads import EarlierWrites
+from phantomdb.query._ext.rows.writing.row_writer import RowWriter, Unfinished
+from phantomdb.query._ext.rows.writing.statement_end import finish, has_work
 from phantomdb.query.plans import plan
 
 if TYPE_CHECKING:

@@ -21,7 +21,7 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core.errors import DatabaseClosed, FeedLost, GroupUnavailable, PhantomError, SnapshotTooOld
 from phantomdb.core.storage.feed import WAIT_MS, Batch, Change, Wanted, open_feed
 from phantomdb.query._ext.values.row_expressions import EvaluationContext

@@ -25,8 +25,8 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import CorruptionError, GroupUnavailable
-from phantomdb.query._ext.rows.large_values.reading import stored_size
-from phantomdb.query._ext.rows.runs.change_counts import ChangeCounts
+from phantomdb.query._ext.rows.change_counts import ChangeCounts
+from phantomdb.query._ext.rows.large_values import stored_size
 from phantomdb.query._ext.rows.spilling.holding import size_of
 from phantomdb.query.catalog.objects import ColumnStatistics, Table, TableStatistics
 from phantomdb.query.planning.sampling import (

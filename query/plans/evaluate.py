@@ -131,7 +131,7 @@ def _applied(function: Callable[..., object], arguments: Sequence[RowExpression]
 
 def _part(call: Call, document: RowExpression, step: RowExpression) -> RowExpression:
     """->, ->>, #> or #>> of jsonb that may still be bytes. Only that part is decoded, and only if no step follows."""
-    from phantomdb.query._ext.values.documents import text_of
+    from phantomdb.query._ext.values.kernels.documents import text_of
 
     name = "#>" if call.operation is Operation.PATH else "->"
     function = registry.resolve(name, [argument.type for argument in call.arguments]).overload.python
@@ -267,7 +267,7 @@ class _Compiler:
         return compiled
 
     def with_quotes(self, call: Call, depth: int) -> RowExpression:
-        from phantomdb.query._ext.values.documents import with_quotes
+        from phantomdb.query._ext.values.kernels.documents import with_quotes
 
         inputs = {number: position for position, number in enumerate(columns_of(call))}
         compute = partial(with_quotes, compile_expression(call.arguments[0], inputs, self.context))

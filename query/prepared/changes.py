@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.support.giving_up import GiveUp, WouldBlock
 from phantomdb.core._ext.support.work_limit import is_inline, revocably
 from phantomdb.query._ext.prepared.changes import ScanChange, ValuesChange
-from phantomdb.query._ext.rows.row_changes import RowChange
+from phantomdb.query._ext.rows.writing.row_changes import RowChange
 from phantomdb.query._ext.values.row_expressions import ColumnValue, FunctionValue, RowExpression
 from phantomdb.query.changes.as_query import as_query, is_plain
 from phantomdb.query.changes.compile import compile_change

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.query._ext.prepared.statements import RunCounter
-from phantomdb.query._ext.rows.documents.writer import DocumentWriter
 from phantomdb.query._ext.rows.writes import begin as begin_fenced
+from phantomdb.query._ext.rows.writing.document_writer import DocumentWriter
 from phantomdb.query.prepared.statements import direct_run
 from phantomdb.query.result import Result
 from phantomdb.query.tables.rules import rules_of

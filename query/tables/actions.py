@@ -1,4 +1,5 @@
-"""The actions of foreign keys that need values: query/_ext/rows/statement_end.pyx does the others, and applies all."""
+"""The actions of foreign keys that need values: query/_ext/rows/writing/statement_end.pyx does the others, and applies
+all."""
 
 from __future__ import annotations
 

@@ -17,8 +17,8 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.codec.key_tuple import KeyCodec
 from phantomdb.core._ext.codec.record import RecordCodec
-from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.query._ext.rows.large_values.reading import LargeValues, tag_count
+from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.query._ext.rows.large_values import LargeValues, tag_count
 from phantomdb.query._ext.rows.row_format import RowFormat
 from phantomdb.query._ext.rows.row_reader import (
     FROM_KEY,
@@ -51,10 +51,10 @@ from phantomdb.query.values import ANY, BIGINT, Kind, Value
 from phantomdb.query.values.field_values import field_reader
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.keyspace import Snapshot
+    from phantomdb.core._ext.storage.engine.keyspace import Snapshot
     from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
     from phantomdb.query._ext.rows.documents.rows import DocumentRows
-    from phantomdb.query._ext.rows.large_values.reading import _Source as RowSource
+    from phantomdb.query._ext.rows.large_values import _Source as RowSource
     from phantomdb.query.tables.collections import CollectionRules
 
 _NO_CONTEXT = EvaluationContext()  # expressions in a definition have no parameters or subqueries

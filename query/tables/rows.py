@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 from msgspec import Struct
 from msgspec.structs import astuple
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.support.giving_up import GiveUp
 from phantomdb.core._ext.support.work_limit import require_thread
@@ -349,7 +349,7 @@ class RowTransaction(RowsFields):
 
     def validate_row(self, locks: Sequence[RowLock]) -> None:
         """Makes the statement's end or the commit check what the row_locks() of a row would have ensured."""
-        from phantomdb.query._ext.rows.parents import refer_to  # a program that only reads never loads it
+        from phantomdb.query._ext.rows.writing.parents import refer_to  # a program that only reads never loads it
 
         key, mode = locks[0]
         if mode is RowMode.KEY_SHARE:

@@ -1,4 +1,4 @@
-"""The rules by which the row writer (query/_ext/rows/row_writer.pyx) changes one table.
+"""The rules by which the row writer (query/_ext/rows/writing/row_writer.pyx) changes one table.
 
     rules.updating(positions)    ->  Operation: the triggers, generated columns, checks, indexes and foreign keys that
                                      an update of these columns concerns; likewise inserting() and deleting()
@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, cast
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import CorruptionError
-from phantomdb.query._ext.rows.row_writer import RowWriter, Unfinished
-from phantomdb.query._ext.rows.statement_end import finish
-from phantomdb.query._ext.rows.write_rules import IndexRule, Operation, RowRules
+from phantomdb.query._ext.rows.writing.row_writer import RowWriter, Unfinished
+from phantomdb.query._ext.rows.writing.statement_end import finish
+from phantomdb.query._ext.rows.writing.write_rules import IndexRule, Operation, RowRules
 from phantomdb.query.catalog.dependencies import parts
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.errors import (

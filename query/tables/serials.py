@@ -1,7 +1,7 @@
 """The values that sequences give to the rows of one statement, where a cluster makes them cost more.
 
 taken ahead   A follower asks the leader for the values of many rows at once. The writer then knows their keys too,
-              and asks the groups for all of them in one trip (query/_ext/rows/ahead/keys.pyx).
+              and asks the groups for all of them in one trip (query/_ext/rows/writing/keys_ahead.pyx).
 placed        The entry of a primary key lies by the hash of its value, and the row by its tenant. A sequence with a
               cache may skip values, so it gives a row the next one whose entry lies with that row.
 """

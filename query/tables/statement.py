@@ -3,7 +3,7 @@
     statement = RowStatement(rows)
     writer = statement.writer(table id)
     writer.insert(...), writer.update(...), writer.delete(...)
-    statement.finish()                                           query/_ext/rows/statement_end.pyx
+    statement.finish()                                           query/_ext/rows/writing/statement_end.pyx
 
 A failed statement leaves its changes behind: the caller must roll back to a savepoint made before it.
 """
@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.row_writer import RowWriter, Unfinished
-from phantomdb.query._ext.rows.statement_end import finish
+from phantomdb.query._ext.rows.writing.row_writer import RowWriter, Unfinished
+from phantomdb.query._ext.rows.writing.statement_end import finish
 from phantomdb.query.catalog.objects import Table, View
 from phantomdb.query.errors import WrongObjectType
 from phantomdb.query.tables.rows import require_uncapped

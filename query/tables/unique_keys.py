@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.support.giving_up import GiveUp
 from phantomdb.core.errors import RetryableConflict

@@ -1,8 +1,9 @@
 """The order of a commit's changes in the tables that consumers follow.
 
 A batch comes from the log, from versions in the order of keys, or in parts from several groups. The order marks of its
-writer (query/_ext/rows/write_order.pyx) give the same order for all: rows without a mark by their keys, and then the
-others by their sequence. Marks also hold the *transient* rows, which the commit has inserted and deleted again.
+writer (query/_ext/rows/writing/write_order.pyx) give the same order for all: rows without a mark by their keys, and
+then the others by their sequence. Marks also hold the *transient* rows, which the commit has inserted and deleted
+again.
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
-"""The row writer (query/_ext/rows/row_writer.pyx) for callers that have whole rows, one at a time."""
+"""The row writer (query/_ext/rows/writing/row_writer.pyx) for callers that have whole rows, one at a time."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.ahead.keys import serials_ahead, with_keys_ahead
-from phantomdb.query._ext.rows.row_writer import RowWriter, Unfinished
+from phantomdb.query._ext.rows.writing.keys_ahead import serials_ahead, with_keys_ahead
+from phantomdb.query._ext.rows.writing.row_writer import RowWriter, Unfinished
 from phantomdb.query.indexes.keys import Row
 from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.tables.rows import RowTransaction, get_validated

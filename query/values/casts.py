@@ -21,7 +21,7 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.codec.objects import unchanged
 from phantomdb.query._ext.text.containers import write_record
-from phantomdb.query._ext.values.dates import in_utc, local_date, midnight, midnight_in_utc, to_local
+from phantomdb.query._ext.values.kernels.dates import in_utc, local_date, midnight, midnight_in_utc, to_local
 from phantomdb.query._ext.values.numerics import (
     KERNELS,
     NumericSource,
@@ -265,7 +265,7 @@ def _interval_to_time(value: Interval) -> datetime.time:
 
 
 def _from_json(_source: Type, target: Type, is_explicit: bool) -> Caster:
-    from phantomdb.query._ext.values.documents import kind_of
+    from phantomdb.query._ext.values.kernels.documents import kind_of
 
     wanted = "number" if target.is_number else "boolean"
     of_float, of_others = (

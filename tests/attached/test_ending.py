@@ -19,7 +19,7 @@ import phantomdb
 from phantomdb.attached import messages
 from phantomdb.attached.database import AttachedDatabase
 from phantomdb.cluster.transactions.requests import NoAnswer
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.sharding.batches import encode, encode_range
 from phantomdb.core._ext.storage.transactions.open_commits import log_commit
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument

@@ -1,1 +1,1 @@
-"""The engine: keys and versions in log, memtable and tables; transactions, scans, files."""
+"""What all parts of the store share: batches of writes, hashes, limits, and the guard of lock-free reads."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.storage.backlog import copy_with_backlog
 from phantomdb.core.storage.building import new_store

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import closing
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.storage.feed import FeedCursor
+from phantomdb.core._ext.storage.engine.feed import FeedCursor
 from phantomdb.core._ext.storage.sharding.own_data import logged_changes
 from phantomdb.core.errors import CorruptionError, FeedLost, StorageError
 from phantomdb.core.storage.sharding.messages import Write

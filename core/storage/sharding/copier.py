@@ -15,7 +15,7 @@ from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
 from phantomdb.core._ext.storage.sharding.batches import encode, encode_range
 from phantomdb.core._ext.storage.sharding.placement import Rule, divide
 from phantomdb.core.errors import RetryableConflict

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
 from phantomdb.core._ext.storage.sharding.batches import encode_range
 from phantomdb.core._ext.storage.sharding.state import rules_state
 from phantomdb.core.errors import DatabaseClosed, FeedLost, SnapshotTooOld
@@ -36,7 +36,7 @@ from phantomdb.core.storage.sharding.rules import TABLES
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator
 
-    from phantomdb.core._ext.storage.feed import FeedCursor
+    from phantomdb.core._ext.storage.engine.feed import FeedCursor
     from phantomdb.core.storage.sharding.routing import Routing
     from phantomdb.core.storage.store import Store
 

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.sharding.batches import decode, encode, encode_range, spans
 from phantomdb.core._ext.storage.sharding.leading import Checks, Holding, LeadingEngine
 from phantomdb.core._ext.storage.sharding.local_statements import CommitAppender
@@ -62,7 +62,7 @@ Search = Callable[[Engine, int, int, bytes], bytes]  # (engine, hash slots, snap
 Fragments = Callable[["Participant", int, bytes], bytes]  # (participant, snapshot, request) -> answer
 PREPARED: Final = b"p"
 OUTCOMES: Final = b"x"
-LATE_HASH_PREFIX: Final = 1  # core/_ext/storage/late.pxd
+LATE_HASH_PREFIX: Final = 1  # core/_ext/storage/engine/late.pxd
 PAGE_BYTES = 1 << 20
 FAST_ROWS = 256  # a page of more, or a request of more bytes than the next, needs `may_block`
 FAST_BYTES = 32 << 10

@@ -15,7 +15,7 @@ from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
 from phantomdb.core.storage.sharding.rules import ID_BYTES, TABLES
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.engine.engine import Engine
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.sharding.routing import Routing
 

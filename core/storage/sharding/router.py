@@ -15,7 +15,7 @@ from phantomdb.core.storage.sharding.messages import Part, decode_part
 from phantomdb.core.support import traffic
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.engine.engine import Engine
     from phantomdb.core._ext.storage.sharding.leading import Checks
 
 T = TypeVar("T")

@@ -1,7 +1,7 @@
 """Routing: what the root's engine calls when a key, a range or a commit may belong to another node.
 
-The engine tests first, in C, whether that is possible at all (core/_ext/storage/routed.pxd). So a program that shards
-nothing and writes at the leader never comes here.
+The engine tests first, in C, whether that is possible at all (core/_ext/storage/engine/routed.pxd). So a program that
+shards nothing and writes at the leader never comes here.
 """
 
 from __future__ import annotations

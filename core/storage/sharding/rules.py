@@ -13,8 +13,8 @@ import time
 from collections.abc import Iterable
 from typing import Final
 
-from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.sharding.placement import Rule
 from phantomdb.core._ext.storage.sharding.state import may_be_ruled, newest_snapshot, rules_state, set_rules
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace

@@ -45,7 +45,7 @@ from phantomdb.query._ext.rows import index_search
 from phantomdb.query._ext.rows.documents.matcher import Matcher
 from phantomdb.query._ext.rows.documents.rows import COUNT, ROWS
 from phantomdb.query._ext.rows.documents.scan import DocumentScan
-from phantomdb.query._ext.rows.row_changes import require_unchanged
+from phantomdb.query._ext.rows.writing.row_changes import require_unchanged
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.indexes.keys import Row
 from phantomdb.query.tables.capped import CappedLog
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.frontends.document.arguments import Hint
     from phantomdb.plugin import EntryReader, Index, QueryEngine
-    from phantomdb.query._ext.rows.documents.writer import DocumentWriter
+    from phantomdb.query._ext.rows.writing.document_writer import DocumentWriter
     from phantomdb.query.library.indexes.text.phrases import PhraseSearch
 
 FIRST_BATCH = 20  # documents read at once: few at first, then more

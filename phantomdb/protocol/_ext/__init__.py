@@ -1,1 +1,1 @@
-"""The protocol's work for each message, in Cython: frames, MessagePack, and answers that need no Python."""
+"""The work of the protocol for each message: frames, MessagePack, and a blocking connection."""

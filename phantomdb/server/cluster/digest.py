@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.sharding.own_data import own_rows
 from phantomdb.core.storage.sharding.participant import OUTCOMES, PREPARED, prepared_stamps
 from phantomdb.core.storage.sharding.rules import PLACED, TABLES
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 _SIZES = struct.Struct("<BIQ")
 ROW_BYTES = 100  # what a row counts in a slice besides its key and value
-# The rows of keyspace l follow each replica's own memtables (core/_ext/storage/late.pxd).
+# The rows of keyspace l follow each replica's own memtables (core/_ext/storage/engine/late.pxd).
 OF_ROOT = bytes(range(256)).replace(b"l", b"")
 OF_GROUP = bytes(sorted(b"m" + PREPARED + PLACED + TABLES + OUTCOMES))
 

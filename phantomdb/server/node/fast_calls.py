@@ -13,7 +13,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, cast
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.support.work_limit import limited
 from phantomdb.core.storage.limits import KV_PREFIX
@@ -24,9 +24,9 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.embedded.transactions import Transaction
     from phantomdb.frontends.document.collection import Collection
-    from phantomdb.protocol._ext.fast_answers import FastAnswers
     from phantomdb.query.result import Result
     from phantomdb.query.sessions.session import Session
+    from phantomdb.server._ext.fast_answers import FastAnswers
     from phantomdb.server.node.dispatcher import Dispatcher
     from phantomdb.server.node.placement import Placement
     from phantomdb.server.node.session_calls import SessionCalls

@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterator
 from math import inf
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import GroupUnavailable, NotLeader, RetryableConflict, SnapshotTooOld
 from phantomdb.core.storage.transactions import KeyTransaction, run

@@ -15,10 +15,10 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 from starlette.responses import Response
 
-from phantomdb.protocol._ext.request_counters import BOUNDS_S
 from phantomdb.query.activity.backends import Backends
 from phantomdb.query.roles import Role
 from phantomdb.query.state.identity import require
+from phantomdb.server._ext.request_counters import BOUNDS_S
 from phantomdb.server.routes.declared import OF_OWNER
 from phantomdb.server.routes.operations import Call, HttpOperation
 

@@ -9,7 +9,7 @@ from functools import partial
 
 from ..rows.rows_fields cimport RowsFields
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from ..rows.row_changes cimport RowChange
+from ..rows.writing.row_changes cimport RowChange
 from ..values.row_expressions cimport ParameterTypes, RowExpression, computed
 from ..values.row_expressions import computed_rows
 from ..rows.row_operators import as_they_are

@@ -13,11 +13,11 @@ from libc.stdint cimport uint64_t
 from phantomdb.core._ext.support.platform cimport load_u64
 from phantomdb.core._ext.storage.transactions.transaction cimport (TRANSACTION_OPEN, TransactionCore, is_holding,
                                                                    is_pessimistic)
-from phantomdb.core._ext.storage.transactions.write_set cimport write_set_mark
+from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_mark
 from phantomdb.core._ext.support.giving_up import OutOfTime
 from ..support.call_checks cimport give_up_at, watch_request
 from ..support.call_checks import check_call
-from ..rows.runs.change_counts cimport ChangeCount, ChangeCounts
+from ..rows.change_counts cimport ChangeCount, ChangeCounts
 from ..result.fields cimport ResultFields, TextRuns, are_plain, new_result
 from ..values.row_expressions cimport ParameterTypes
 from ..rows.row_operators import as_they_are

@@ -1,1 +1,1 @@
-"""Reading, writing, filtering and computing rows and documents."""
+"""Rows: their format and their readers, and the operators, aggregates and windows of the row executor."""

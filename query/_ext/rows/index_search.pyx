@@ -10,9 +10,9 @@ from libc.stddef cimport size_t
 
 from itertools import filterfalse, islice
 
-from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
-from phantomdb.core._ext.storage.engine cimport Engine
-from phantomdb.core._ext.storage.routed cimport routing_of
+from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
+from phantomdb.core._ext.storage.engine.engine cimport Engine
+from phantomdb.core._ext.storage.engine.routed cimport routing_of
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from ..values.row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, fill, passes

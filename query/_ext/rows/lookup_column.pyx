@@ -12,7 +12,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from .row_format cimport RowFormat, RowValues, row_values_free, row_values_init
 from .sorted_entries cimport key_order
 from phantomdb.core._ext.storage.cursors.cursor cimport compare_keys
-from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
+from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
 from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
 from phantomdb.core._ext.support.status cimport checked
 from phantomdb.core._ext.codec.key_tuple cimport KeyCodec, key_append, key_append_null

@@ -3,7 +3,7 @@ from libc.stddef cimport size_t
 
 from phantomdb.core._ext.storage.cursors.cursor cimport Cursor, compare_keys
 from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.transactions.own_rows cimport own_rows_cursor
+from phantomdb.core._ext.storage.concurrency.own_rows cimport own_rows_cursor
 from phantomdb.core._ext.support.status cimport raise_status
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from .row_reader cimport ROWS_PREFIX

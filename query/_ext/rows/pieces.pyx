@@ -21,17 +21,17 @@ from threading import Lock
 
 from .row_reader cimport ROWS_PREFIX, _Rows
 from phantomdb.core._ext.storage.cursors.cursor cimport Cursor, RangeTombstone
-from phantomdb.core._ext.storage.cursors.scan cimport Row
-from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.engine.scan cimport Row
+from phantomdb.core._ext.storage.engine.engine cimport Engine
 from phantomdb.core._ext.storage.sstable.cache cimport cache_charge
 from phantomdb.core._ext.support.status cimport raise_status
-from phantomdb.core._ext.storage.transactions.own_rows cimport own_rows_cursor
+from phantomdb.core._ext.storage.concurrency.own_rows cimport own_rows_cursor
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
-from phantomdb.core._ext.storage.transactions.write_set cimport write_set_count, write_set_tombstones
+from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_count, write_set_tombstones
 from phantomdb.core._ext.codec.scalars cimport buffer_append, buffer_free, buffer_init
 
 from phantomdb.core._ext.support.budget import charged_to
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 
 cdef enum:
     PIECE_ENTRIES = 1024

@@ -2,7 +2,7 @@
 cimport cython
 from libc.stdint cimport int64_t, uint64_t
 
-from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.engine.engine cimport Engine
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from ..values.row_expressions cimport EvaluationContext
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, Final, TypeAlias
 
-from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.engine.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
 

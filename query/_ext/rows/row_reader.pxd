@@ -4,8 +4,8 @@ from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.engine cimport Engine
-from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
+from phantomdb.core._ext.storage.engine.engine cimport Engine
+from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionScan
 from ..values.field_path cimport FieldPath
 from phantomdb.core._ext.codec.key_tuple cimport KeyCodec

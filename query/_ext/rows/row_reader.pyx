@@ -23,19 +23,19 @@ from libc.string cimport memcmp, memcpy
 
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_POINTER
 from phantomdb.core._ext.storage.cursors.cursor cimport VersionRef
-from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.engine.engine cimport Engine
 from phantomdb.core._ext.storage.guard cimport guard_enter, guard_exit
 from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
 from phantomdb.core._ext.codec.keys cimport Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES, key_too_long
 from phantomdb.core._ext.support.platform cimport load_ptr
-from phantomdb.core._ext.storage.routed cimport routes_key, routing_of
-from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan, open_scan
+from phantomdb.core._ext.storage.engine.routed cimport routes_key, routing_of
+from phantomdb.core._ext.storage.engine.scan cimport Row, Scan, open_scan
 from phantomdb.core._ext.support.status cimport BUSY, CORRUPTION, NO_OFFSET, checked, fail, raise_status
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, scan_within
 from phantomdb.core._ext.storage.value_log.values cimport ValuePointer, value_log_read
 from phantomdb.core._ext.storage.shards cimport Sharding
 from phantomdb.core._ext.storage.tree.view cimport View, view_get, view_prefetch
-from phantomdb.core._ext.storage.transactions.write_set cimport write_set_get
+from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_get
 from ..values.field_path cimport FIELD_OTHER, FieldPath, path_find
 from ..values.field_path import FieldMismatch
 from phantomdb.core._ext.codec.key_tuple cimport KeyCodec, KeyColumn, key_append_object, key_read
@@ -44,7 +44,7 @@ from phantomdb.core._ext.codec.record cimport (FIELD_MISSING, FIELD_NULL, FIELD_
                                                record_open, value_to_python)
 from phantomdb.core._ext.codec.scalars cimport (VALUE_INT, Buffer, buffer_append, buffer_free, buffer_init,
                                                 buffer_reserve, int_get)
-from .large_values.reading cimport TAG_BYTES, LargeValues, has_tag, tag_field, tags_size
+from .large_values cimport TAG_BYTES, LargeValues, has_tag, tag_field, tags_size
 from .undecoded cimport copied, undecoded
 
 FROM_KEY = ROW_FROM_KEY

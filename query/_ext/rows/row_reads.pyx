@@ -13,15 +13,15 @@ from libc.string cimport memcpy
 from ..values.field_path import FieldMismatch
 
 from phantomdb.core._ext.codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
-from phantomdb.core._ext.storage.keyspace cimport KeySpace
-from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
+from phantomdb.core._ext.storage.engine.keyspace cimport KeySpace
+from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
 from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
-from phantomdb.core._ext.storage.transactions.speculation cimport is_speculative
+from phantomdb.core._ext.storage.engine.speculative cimport is_speculative
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
-from phantomdb.core._ext.storage.transactions.write_set cimport write_set_count
+from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_count
 from phantomdb.core._ext.codec.key_tuple cimport KEY_NULL_FIRST, KeyCodec, KeyColumn, key_read
 from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
-from .large_values.reading cimport size_with_values
+from .large_values cimport size_with_values
 from ..values.row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, fill, passes, values_of
 from .row_reader cimport GROUP_ROWS, ROW_STACK_BYTES, ROWS_PREFIX, RowReader, _RowKeys, _Rows, items_of

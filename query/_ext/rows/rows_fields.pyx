@@ -5,11 +5,11 @@ from libc.stddef cimport size_t
 
 from phantomdb.core._ext.storage.hashing cimport key_hash
 from phantomdb.core._ext.storage.transactions.lock_owners cimport HolderFields
-from phantomdb.core._ext.storage.transactions.read_set cimport read_set_begin_range
+from phantomdb.core._ext.storage.concurrency.read_set cimport read_set_begin_range
 from phantomdb.core._ext.support.status cimport raise_status
 from phantomdb.core._ext.storage.transactions.transaction cimport (TRANSACTION_OPEN, TransactionCore,
                                                                    TransactionKeySpace, is_holding, is_pessimistic)
-from phantomdb.core._ext.storage.transactions.write_set cimport write_set_mark
+from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_mark
 from .row_reader cimport ROWS_PREFIX, remember
 
 cdef enum:

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.engine.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.query.execution.session_state import Commits, SessionState
 

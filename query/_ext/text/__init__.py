@@ -1,1 +1,1 @@
-"""Values in texts: JSON, arrays and rows, hstore, label patterns, collation keys."""
+"""Values in texts: JSON, arrays and rows, collation keys."""

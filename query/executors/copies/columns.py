@@ -20,8 +20,8 @@ from phantomdb.query.values import BYTES, Kind, Type
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core._ext.storage.cursors.scan import Scan
-    from phantomdb.core._ext.storage.keyspace import Snapshot
+    from phantomdb.core._ext.storage.engine.keyspace import Snapshot
+    from phantomdb.core._ext.storage.engine.scan import Scan
     from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
     from phantomdb.query.catalog.objects import Table
     from phantomdb.query.planning.statistics import PlannerStatistics

@@ -1,4 +1,4 @@
-"""Loops whose inner side reads a sharded table take their outer rows in batches: query/_ext/rows/ahead/reads.pyx."""
+"""Loops whose inner side reads a sharded table take their outer rows in batches: query/_ext/rows/read_ahead.pyx."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def ahead(
         return operator
     if not (asking := [node for node in inner if node in assembly.made and node.asking_scans and _is_repeatable(node)]):
         return operator
-    from phantomdb.query._ext.rows.ahead.reads import ReadAhead
+    from phantomdb.query._ext.rows.read_ahead import ReadAhead
 
     operators = [assembly.made[node] for node in asking]
     scans = min(max(node.asking_scans for node in asking), MOST_SCANS)

@@ -24,9 +24,9 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from phantomdb.query._ext.rows.common_rows import WithRows
+from phantomdb.query._ext.rows.plan_runs import PlanRun
 from phantomdb.query._ext.rows.row_collectors import SortRows
 from phantomdb.query._ext.rows.row_operators import ComputeRows, FilterRows, Operator, RowProgram, ValuesRows
-from phantomdb.query._ext.rows.runs.plans import PlanRun
 from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Table

@@ -41,7 +41,7 @@ def locked(preparer: Preparer, node: plan.Lock, below: PhysicalNode) -> Physical
         locks = list(zip(node.rows, layouts, assembly.slots_of(row.key for row in node.rows), strict=True))
         if demand is None:
             return FilterRows(operator, [RowFunction(RowLocker(locks).lock)])
-        from phantomdb.query._ext.rows.ahead.batch_filter import FilterBatches
+        from phantomdb.query._ext.rows.batch_filter import FilterBatches
         from phantomdb.query.changes.lock_batches import BatchLocker
 
         slots = assembly.unique_slots(below.columns)

@@ -70,7 +70,7 @@ from phantomdb.query.values import BYTES, Kind
 from phantomdb.query.values.ordering import any_key, compared_by, equated_by
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.engine.engine import Engine
 
 MOST_KEYS = 1000  # that a subquery is expected to give, for a branch of an OR to read by
 KEPT_GROUPS = 10  # the assumed number of different keys among stored rows
@@ -696,7 +696,7 @@ class _Scan:
         for loop, slot in loops:
             values: Operator = loop
             if self._may_rehearse():
-                from phantomdb.query._ext.rows.ahead.reads import ReadAhead
+                from phantomdb.query._ext.rows.read_ahead import ReadAhead
 
                 values = ReadAhead(loop, [slot], [operator])
             operator = NestedLoop(values, operator, INNER, (), ())

@@ -187,7 +187,7 @@ def _element_counts(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> p
 
 def _members(operation: Operation, type_: Type, of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
     """For each document, a column of a table function as a list."""
-    from phantomdb.query._ext.values.documents import text_of
+    from phantomdb.query._ext.values.kernels.documents import text_of
 
     def defined_text(value: bytes) -> bytes | None:
         text = text_of(read_document(value))

@@ -33,7 +33,7 @@ from phantomdb.query.values.field_values import field_reader
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core._ext.storage.cursors.scan import Scan
+    from phantomdb.core._ext.storage.engine.scan import Scan
     from phantomdb.core._ext.storage.transactions.transaction import TransactionScan
 
 DECIMAL_DIGITS = 38

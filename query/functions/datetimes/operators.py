@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from phantomdb.core.support.clock import utc_now
 from phantomdb.query import context
-from phantomdb.query._ext.values import dates
-from phantomdb.query._ext.values.dates import to_local
+from phantomdb.query._ext.values.kernels import dates
+from phantomdb.query._ext.values.kernels.dates import to_local
 from phantomdb.query._ext.values.numerics import KERNELS, NumericSource
 from phantomdb.query._ext.values.timestamps import is_infinite
 from phantomdb.query.errors import DatetimeOutOfRange, InvalidParameterValue

@@ -6,8 +6,8 @@ from functools import lru_cache, partial
 from operator import call
 
 from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.values.dates import write_timestamptz
-from phantomdb.query._ext.values.documents import inner, number_of
+from phantomdb.query._ext.values.kernels.dates import write_timestamptz
+from phantomdb.query._ext.values.kernels.documents import inner, number_of
 from phantomdb.query._ext.values.row_expressions import Strict
 from phantomdb.query._ext.values.timestamps import write_timestamp
 from phantomdb.query.values import Kind, Type

@@ -10,7 +10,7 @@ from json.encoder import encode_basestring
 from typing import Any
 
 from phantomdb.query._ext.text.json_text import member, parts
-from phantomdb.query._ext.values.documents import index_of
+from phantomdb.query._ext.values.kernels.documents import index_of
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import FunctionKind, Overload, register, scalar

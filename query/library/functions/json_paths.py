@@ -21,7 +21,7 @@ from msgspec import Struct
 
 from phantomdb.query import context
 from phantomdb.query._ext.text.json_text import keys_in_order
-from phantomdb.query._ext.values.documents import kind_of, outer
+from phantomdb.query._ext.values.kernels.documents import kind_of, outer
 from phantomdb.query.errors import (
     DivisionByZero,
     InvalidJsonSubscript,

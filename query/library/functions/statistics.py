@@ -13,7 +13,7 @@ from decimal import Decimal
 from functools import partial
 from typing import Any
 
-from phantomdb.query._ext.kernels.collections import Count, Mode, OrderedSet
+from phantomdb.query._ext.rows.aggregates import Count, Mode, OrderedSet
 from phantomdb.query._ext.values.numerics import NumericVariance
 from phantomdb.query.errors import InvalidParameterValue, NumericValueOutOfRange
 from phantomdb.query.functions.aggregates import aggregate

@@ -23,12 +23,12 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.query._ext.rows.parents import refer_to
 from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
 from phantomdb.query._ext.rows.spilling.spool import Spool, spooled
-from phantomdb.query._ext.rows.write_rules import ReferenceRule
+from phantomdb.query._ext.rows.writing.parents import refer_to
+from phantomdb.query._ext.rows.writing.write_rules import ReferenceRule
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix
 from phantomdb.query.catalog.objects import Action, ForeignKey, Table
 from phantomdb.query.indexes.keys import OrderedKeys, after, picker

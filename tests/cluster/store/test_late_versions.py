@@ -11,7 +11,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.sharding.batches import decode, encode, encode_range
 from phantomdb.core._ext.storage.sharding.state import TIMESTAMP_RANGE
 from phantomdb.core.errors import RetryableConflict

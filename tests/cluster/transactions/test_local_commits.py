@@ -19,7 +19,7 @@ from phantomdb.cluster.messages import AnyMessage, Append
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.local_commits import Done, LocalCommits
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.sharding.placer import SmallCommit
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, RetryableConflict

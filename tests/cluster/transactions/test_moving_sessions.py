@@ -30,12 +30,12 @@ from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.local_commits import LocalCommits
 from phantomdb.core.errors import CommitUnknown, NotLeader
 from phantomdb.frontends.postgres.moving import Departures
-from phantomdb.protocol._ext.relaying import Framing
 from phantomdb.protocol.frames import message
 from phantomdb.protocol.servers import host_of
 from phantomdb.query.roles import Role
 from phantomdb.query.values import Kind
 from phantomdb.server import keys
+from phantomdb.server._ext.relaying import Framing
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node import loop
 from phantomdb.server.node.shadows import frames, links

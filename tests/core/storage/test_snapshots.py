@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage import snapshots
 from phantomdb.core.storage.filesystems import MemoryFileSystem

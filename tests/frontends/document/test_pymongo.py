@@ -35,8 +35,8 @@ import phantomdb
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.embedded.database import Database
 from phantomdb.frontends.document.wire.connection import DocumentConnection
-from phantomdb.protocol._ext.sending import UNREAD_BYTES
 from phantomdb.query.roles import Role
+from phantomdb.server._ext.sending import UNREAD_BYTES
 from phantomdb.server.admission.client import Client, Origin
 from phantomdb.server.keys import FILE_NAME, KeyRing, add
 from phantomdb.server.node import gate

@@ -11,7 +11,7 @@ from unittest.mock import Mock
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTooOld
 from phantomdb.query.catalog import storage

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.errors import RetryableConflict
 from phantomdb.query._ext.rows.index_search import EntryReader

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from phantomdb.protocol._ext import rounds
+from phantomdb.server._ext import rounds
 from phantomdb.server.interpreter import SwitchInterval
 
 

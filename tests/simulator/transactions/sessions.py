@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.draining import QUICK_LOOK_S
-from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine.keyspace import KeySpace
 from phantomdb.core._ext.storage.sharding.batches import decode, encode, encode_range
 from phantomdb.core._ext.storage.sharding.leading import Checks
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict

@@ -11,7 +11,7 @@ from operator import mul, truediv
 from typing import Any, TypeVar
 
 from phantomdb.query import context
-from phantomdb.query._ext.values.dates import UNITS
+from phantomdb.query._ext.values.kernels.dates import UNITS
 from phantomdb.query._ext.values.timestamps import is_infinite, microseconds_between, moved
 from phantomdb.query.errors import (
     DatetimeOutOfRange,

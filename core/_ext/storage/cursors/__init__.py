@@ -1,1 +1,1 @@
-"""Reading in key order: merging sources, choosing versions, gathering rows."""
+"""Reading in key order: merging sources, and skipping deleted ranges."""

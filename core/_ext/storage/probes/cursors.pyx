@@ -14,7 +14,7 @@ from libc.string cimport memcpy, memset
 
 from ..cursors.cursor cimport KEY_SLACK_BYTES, Cursor, RangeTombstone, compare_keys
 from ..cursors.merge cimport merge_cursor
-from ..cursors.read_cursor cimport ReadCursor, read_cursor_free, read_cursor_new, read_cursor_next
+from ..tree.read_cursor cimport ReadCursor, read_cursor_free, read_cursor_new, read_cursor_next
 from ...support.status cimport IO_ERROR, NO_MEMORY, fail, raise_status
 
 cdef enum:

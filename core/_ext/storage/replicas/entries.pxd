@@ -2,7 +2,7 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ..sstable.format cimport Buffer
 
 cdef enum:

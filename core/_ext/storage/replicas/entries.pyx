@@ -13,7 +13,7 @@ from libc.string cimport memcpy
 from ..batch cimport Operation, operation_get, operation_put, operation_size, varint_put
 from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from ..cursors.cursor cimport VersionRef
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ..guard cimport guard_enter, guard_exit
 from ..hashing cimport key_hash, prefix_of_hash
 from ...codec.keys cimport MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES

@@ -2,7 +2,7 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ..log.reader cimport LogCursor
 
 # Reading. Each function returns 1 if the cursor is on an entry, 0 if there is none yet, or FEED_LOST if its segment was

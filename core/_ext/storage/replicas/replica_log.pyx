@@ -9,10 +9,10 @@ from libc.string cimport memcpy
 
 from ..batch cimport Operation, operation_get
 from ..sstable.block cimport KIND_RANGE_DELETE
-from ..engine cimport WORK_LOG, Engine
+from ..engine.engine cimport WORK_LOG, Engine
 from .entries cimport ENTRY_HEADER_BYTES
 from ..guard cimport guard_enter, guard_exit
-from ..late cimport late_add_room
+from ..engine.late cimport late_add_room
 from ..limits cimport MAX_MEMTABLES, MAX_PARTITIONS
 from ..log.writer cimport (LOG_HEADER_BYTES, Log, NewRecord, log_append, log_append_some, log_current_segment,
                            log_end_lsn, log_oldest_segment, log_wait_durable)
@@ -21,7 +21,7 @@ from ..log.reader cimport LogCursor, log_cursor_close, log_cursor_next, log_curs
 from ..log.segments cimport segment_grain, segments_lock, segments_prepare, segments_unlock
 from ..memtable.memtable cimport memtable_entry_bytes
 from ...support.platform cimport get_u64, load_u32, load_u64, mutex_lock, mutex_unlock, put_u64, sleep_us, store_u32
-from .quorum cimport quorum_resolve, quorum_waiting
+from ..engine.quorum cimport quorum_resolve, quorum_waiting
 from ...support.status cimport CLOSED, FAILED, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail
 from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
 from .take_back cimport take_back

@@ -2,7 +2,7 @@
 cimport cython
 from libc.stdint cimport uint64_t
 
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ..log.reader cimport LogCursor
 
 

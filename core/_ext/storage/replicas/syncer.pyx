@@ -12,7 +12,7 @@ from libc.stdint cimport uint64_t
 from posix.fcntl cimport fcntl
 from posix.unistd cimport close, write
 
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ...support.platform cimport (condition_destroy, condition_init, condition_signal, condition_t, condition_wait,
                                   load_u64, monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_t, mutex_unlock,
                                   store_u64)

@@ -11,9 +11,9 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from ..cursors.cursor cimport VersionRef, compare_keys
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ..hashing cimport key_hash
-from ..late cimport LATE_KEY_BYTES, LATE_TS_BYTES, late_key, late_timestamp
+from ..engine.late cimport LATE_KEY_BYTES, LATE_TS_BYTES, late_key, late_timestamp
 from ..log.writer cimport log_current_segment
 from ..memtable.memtable cimport (Memtable, memtable_add_tombstone, memtable_get, memtable_insert, memtable_new,
                                   memtable_order, memtable_release)

@@ -5,7 +5,7 @@ from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 
 from ..batch cimport Operation
-from ..transactions.read_set cimport ReadSet
+from ..concurrency.read_set cimport ReadSet
 from ..sstable.format cimport Buffer
 
 cdef int add_operation(Buffer *out, int kind, uint32_t hash_prefix, const char *key, size_t key_size, const char *value,

@@ -8,20 +8,20 @@ from libc.string cimport memcmp, memcpy, memset
 from ..batch cimport operation_get, operation_put, operation_size
 from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from ..cursors.cursor cimport Cursor, compare_keys
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ..replicas.entries cimport ENTRY_HEADER_BYTES, entry_pack
 from ..hashing cimport key_hash, prefix_of_hash
 from ...codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
-from ..transactions.own_rows cimport own_rows_cursor
-from ..transactions.read_set cimport (READ_VALUE, READ_WRITTEN, read_set_key, read_set_key_count, read_set_range,
-                                      read_set_range_count)
+from ..concurrency.own_rows cimport own_rows_cursor
+from ..concurrency.read_set cimport (READ_VALUE, READ_WRITTEN, read_set_key, read_set_key_count, read_set_range,
+                                     read_set_range_count)
 from ..transactions.row_locks cimport bit_of, intents_of, marks_of
 from ..shards cimport AREA_BYTES
 from ...support.status cimport CORRUPTION, INVALID, NO_OFFSET, fail, raise_status
 from ..sstable.format cimport buffer_free, buffer_reserve
 from ..transactions.transaction cimport TransactionCore
 from ..value_log.values cimport ValuePointer
-from ..transactions.write_set cimport write_set_is_spilled
+from ..concurrency.write_set cimport write_set_is_spilled
 
 cdef enum:
     MEMTABLE_ENTRY_BYTES = 96        # the most that a write takes there beside its key and value

@@ -4,11 +4,11 @@ from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 
 from ..batch cimport Operation
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ..shards cimport Sharding
-from ..transactions.intents cimport Intents
-from ..transactions.read_set cimport ReadSet
-from ..transactions.validation cimport Validation
+from ..concurrency.intents cimport Intents
+from ..concurrency.read_set cimport ReadSet
+from ..concurrency.validation cimport Validation
 
 
 @cython.final

@@ -15,26 +15,26 @@ from posix.unistd cimport write
 
 from ..batch cimport Operation, operation_get, operation_size, varint_put
 from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..transactions.intents cimport (Intents, intents_add, intents_check, intents_check_reads, intents_holder,
-                                     intents_holder_for, intents_cover, intents_modes, intents_new, intents_spill)
+from ..concurrency.intents cimport (Intents, intents_add, intents_check, intents_check_reads, intents_holder,
+                                    intents_holder_for, intents_cover, intents_modes, intents_new, intents_spill)
 from ..cursors.cursor cimport VersionRef
-from ..engine cimport DURABILITY_COMMIT, Engine, is_inherited
+from ..engine.engine cimport DURABILITY_COMMIT, Engine, is_inherited
 from ..replicas.entries cimport ENTRY_HEADER_BYTES, entry_localise
-from ..full_disk cimport refuse_growing_batch
+from ..engine.full_disk cimport refuse_growing_batch
 from ..guard cimport guard_enter, guard_exit
 from ..hashing cimport key_hash
-from ..keyspace cimport load_value
+from ..engine.keyspace cimport load_value
 from ..memtable.memtable cimport memtable_entry_bytes
 from ...support.platform cimport add_u32, load_ptr, load_u64, mutex_lock, mutex_trylock, mutex_unlock, put_u64
-from ..transactions.read_set cimport (READ_EXISTS, READ_VALUE, ReadSet, read_set_begin_range, read_set_clear,
-                                      read_set_flag_key, read_set_free, read_set_key, read_set_key_count, read_set_new)
+from ..concurrency.read_set cimport (READ_EXISTS, READ_VALUE, ReadSet, read_set_begin_range, read_set_clear,
+                                     read_set_flag_key, read_set_free, read_set_key, read_set_key_count, read_set_new)
 from ..transactions.row_locks cimport marks_of, return_to
-from ..cursors.scan cimport Row, Scan, open_local_scan
+from ..engine.scan cimport Row, Scan, open_local_scan
 from ..shards cimport (INTENTS_LOST, MUST_WAIT, NEEDS_GRANT, TIMESTAMP_RANGE_SIZE, PREFIXES_PER_HASH_SLOT,
                        HASH_SLOT_COUNT, Sharding, next_stamp)
 from ...support.status cimport BUSY, CONFLICT, INVALID, NO_OFFSET, TOO_LARGE, checked, error_detail, fail
 from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
-from ..transactions.validation cimport Validation, validate
+from ..concurrency.validation cimport Validation, validate
 from ..value_log.values cimport value_log_sync
 from ..tree.view cimport View, view_changed_key, view_changed_range, view_get
 from .batches cimport add_locks, add_operation, add_reads, next_operation, take_bytes

@@ -6,7 +6,7 @@ leader by the router. Those that follow go straight to its engine. In the end th
 cimport cython
 from libc.string cimport memset
 
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ..transactions.transaction cimport TransactionCore
 from .leading cimport Checks, LeadingEngine, Step
 from .placer cimport Placer, SmallCommit, SmallStatement

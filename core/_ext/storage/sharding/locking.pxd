@@ -2,8 +2,8 @@
 # may be NULL. All functions need the engine's commit_mutex.
 from libc.stdint cimport uint64_t
 
-from ..transactions.intents cimport Intents
-from ..transactions.read_set cimport ReadSet
+from ..concurrency.intents cimport Intents
+from ..concurrency.read_set cimport ReadSet
 
 cdef uint64_t PREPARED               # the number of all prepared transactions in their intents
 

@@ -2,9 +2,9 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..transactions.intents cimport intents_cover, intents_holder_for
-from ..transactions.read_set cimport (read_set_begin_range, read_set_flag_key, read_set_key, read_set_range,
-                                      read_set_range_count)
+from ..concurrency.intents cimport intents_cover, intents_holder_for
+from ..concurrency.read_set cimport (read_set_begin_range, read_set_flag_key, read_set_key, read_set_range,
+                                     read_set_range_count)
 from ..transactions.row_locks cimport unlock
 
 PREPARED = <uint64_t> 1 << 63

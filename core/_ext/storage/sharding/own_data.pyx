@@ -3,15 +3,15 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 from ..batch cimport Operation, operation_get
 from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ..guard cimport guard_enter, guard_exit
 from ...codec.keys cimport PREFIX_BYTES
-from ..keyspace cimport load_value
-from ..late cimport LATE_HASH_PREFIX, late_timestamp
+from ..engine.keyspace cimport load_value
+from ..engine.late cimport LATE_HASH_PREFIX, late_timestamp
 from ..log.writer cimport log_oldest_segment
 from ..log.reader cimport LogCursor, LogRecord, log_cursor_close, log_cursor_open
 from ..replicas.replica_log cimport replica_find, replica_next
-from ..cursors.scan cimport Scan, open_local_scan
+from ..engine.scan cimport Scan, open_local_scan
 from ...support.status cimport raise_status
 
 cdef enum:

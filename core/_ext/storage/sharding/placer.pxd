@@ -4,7 +4,7 @@ from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 
 from ..batch cimport Operation
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ..sstable.format cimport Buffer
 from ..transactions.transaction cimport TransactionCore
 from .leading cimport Checks

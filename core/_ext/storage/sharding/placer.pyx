@@ -10,14 +10,14 @@ from libc.string cimport memcmp
 
 from ..batch cimport Operation, operation_get
 from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ..hashing cimport key_hash, prefix_of_hash
 from ...codec.keys cimport PREFIX_BYTES
 from ...support.platform cimport load_u64
 from ..shards cimport AREA_BYTES, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT, TABLES_PREFIX, HASH_SLOT_COUNT, Sharding, id_of
 from ...support.status cimport checked
 from ..sstable.format cimport Buffer, buffer_free
-from ..transactions.read_set cimport READ_EXISTS
+from ..concurrency.read_set cimport READ_EXISTS
 from ..transactions.transaction cimport TransactionCore, is_holding, is_pessimistic
 from .batches cimport add_operation, add_reads
 from .leading cimport Checks

@@ -3,7 +3,7 @@ from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memset
 
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ...support.platform cimport load_u64, mutex_lock, mutex_unlock, store_u64
 from ..shards cimport (INTENTS_LOST, MUST_WAIT, NEEDS_GRANT, TIMESTAMP_RANGE_SIZE, RULED_BITS, Sharding, may_have_rule,
                        note_rule)

@@ -1,1 +1,1 @@
-"""Transactions: what they read, write and lock, and their validation."""
+"""Transactions: their reads, writes, row locks and commits, also those that exceed memory."""

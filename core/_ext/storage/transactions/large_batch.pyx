@@ -2,10 +2,10 @@
 from libc.stdint cimport uint8_t
 
 from ..batch cimport Operation, operation_get
-from ..engine cimport Engine
+from ..engine.engine cimport Engine
 from ...support.status cimport raise_status
 from .transaction cimport TransactionCore
-from .write_set cimport write_set_add
+from ..concurrency.write_set cimport write_set_add
 
 
 def write_all(Engine engine not None, uint8_t prefix, bytes operations not None, pairs):

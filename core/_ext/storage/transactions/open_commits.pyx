@@ -2,7 +2,7 @@
 disk. Its intents last until the second, so that whoever waits for them finds the commit visible."""
 from libc.stdint cimport uint64_t
 
-from .read_set cimport read_set_key_count, read_set_range_count
+from ..concurrency.read_set cimport read_set_key_count, read_set_range_count
 from ...support.status cimport error_detail
 from .transaction cimport (TRANSACTION_COMMITTED, TRANSACTION_OPEN, TRANSACTION_ROLLED_BACK, TransactionCore,
                            is_pessimistic)

@@ -2,7 +2,7 @@
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 
-from .intents cimport Intents
+from ..concurrency.intents cimport Intents
 from .transaction cimport TransactionCore
 
 cdef uint32_t bit_of(int row_mode) except 0                 # from a RowMode to FOR_UPDATE and the like

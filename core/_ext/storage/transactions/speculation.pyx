@@ -12,8 +12,8 @@ from libc.stddef cimport size_t
 
 from phantomdb.core.errors import CommitUnknown, NotLeader
 
-from ..engine cimport DURABILITY_COMMIT, Engine
-from ..keyspace cimport read_key
+from ..engine.engine cimport DURABILITY_COMMIT, Engine
+from ..engine.keyspace cimport read_key
 from ...support.platform cimport load_u32, load_u64, mutex_lock, mutex_unlock
 from ...support.status cimport FAILED, NO_OFFSET, fail, raise_status
 from .transaction cimport TRANSACTION_COMMITTED, TransactionCore

@@ -1,9 +1,9 @@
 # Validates the commit or statement of a large transaction, whose writes may be partly in runs (runs.pxd).
 from libc.stdint cimport uint64_t
 
-from ..engine cimport Engine, Validation
-from .read_set cimport ReadSet
-from .write_set cimport WriteSet
+from ..engine.engine cimport Engine, Validation
+from ..concurrency.read_set cimport ReadSet
+from ..concurrency.write_set cimport WriteSet
 
 # Like Engine.validate_and_lock() for the writes after `mark`, in parts, between which others may commit. A
 # pessimistic transaction locks all its writes even after a conflict, or its retries might never end.

@@ -10,15 +10,15 @@ from libc.stddef cimport size_t
 from ..batch cimport operation_put, operation_size
 from ..sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef
-from ..engine cimport Engine, Validation
+from ..engine.engine cimport Engine, Validation
 from ..hashing cimport key_hash, prefix_of_hash
 from ...codec.keys cimport PREFIX_BYTES
 from ..shards cimport TABLES_PREFIX
 from ...support.status cimport CONFLICT, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail
 from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
-from .read_set cimport (READ_VALUE, READ_WRITTEN, ReadKey, ReadSet, read_set_add_key, read_set_filter, read_set_free,
-                        read_set_new)
-from .write_set cimport WriteSet, undone_interval, write_set_cursor, write_set_get, write_set_tombstones
+from ..concurrency.read_set cimport (READ_VALUE, READ_WRITTEN, ReadKey, ReadSet, read_set_add_key, read_set_filter,
+                                     read_set_free, read_set_new)
+from ..concurrency.write_set cimport WriteSet, undone_interval, write_set_cursor, write_set_get, write_set_tombstones
 
 cdef enum:
     PART_BYTES = 32768

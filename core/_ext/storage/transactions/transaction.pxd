@@ -3,12 +3,12 @@ cimport cython
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .intents cimport Intents
-from ..engine cimport Engine, Validation
+from ..concurrency.intents cimport Intents
+from ..engine.engine cimport Engine, Validation
 from ...codec.keys cimport Key
-from .read_set cimport ReadSet
-from ..cursors.scan cimport Scan
-from .write_set cimport WriteSet
+from ..concurrency.read_set cimport ReadSet
+from ..engine.scan cimport Scan
+from ..concurrency.write_set cimport WriteSet
 
 cdef enum TransactionState:
     TRANSACTION_OPEN = 0

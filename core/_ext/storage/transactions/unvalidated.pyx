@@ -4,7 +4,7 @@ from libc.stddef cimport size_t
 from ..batch cimport Operation, operation_get
 from ..sstable.block cimport KIND_RANGE_DELETE
 from .transaction cimport TransactionCore
-from .write_set cimport write_set_is_spilled, write_set_payload
+from ..concurrency.write_set cimport write_set_is_spilled, write_set_payload
 
 
 def unvalidated_keys(TransactionCore core not None, Py_ssize_t limit):

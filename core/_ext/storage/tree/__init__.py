@@ -1,1 +1,1 @@
-"""The LSM tree: views of memtables and levels, compaction, and tables that come from outside."""
+"""The LSM tree: views of memtables and levels, the choice of versions, and compaction."""

@@ -7,7 +7,7 @@ from .between cimport line_t
 from .messages cimport Answer, Request
 from phantomdb.core._ext.support.platform cimport mutex_t
 from phantomdb.core._ext.storage.sstable.format cimport Buffer
-from phantomdb.core._ext.storage.transactions.read_set cimport ReadSet
+from phantomdb.core._ext.storage.concurrency.read_set cimport ReadSet
 
 cdef struct Channel:
     line_t line

@@ -11,7 +11,7 @@ from phantomdb.core._ext.storage.sstable.format cimport buffer_free, buffer_rese
 from phantomdb.core._ext.support.status cimport (CLOSED, NO_MEMORY, NO_OFFSET, RAISED, ErrorDetail, error_detail, fail,
                                                  fail_errno)
 from phantomdb.core._ext.support.status import keep_raised
-from phantomdb.core._ext.storage.transactions.read_set cimport read_set_free
+from phantomdb.core._ext.storage.concurrency.read_set cimport read_set_free
 
 cdef enum:
     IDLE_MAX = 32                    # channels; each costs the owner a thread

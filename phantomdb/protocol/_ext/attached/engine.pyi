@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.engine.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 class AttachedEngine(Engine):

@@ -5,9 +5,9 @@
 from libc.stdint cimport uint32_t, uint64_t
 
 from .messages cimport Request
-from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.engine.engine cimport Engine
 from phantomdb.core._ext.support.platform cimport mutex_t
-from phantomdb.core._ext.storage.transactions.intents cimport Intents
+from phantomdb.core._ext.storage.concurrency.intents cimport Intents
 
 cdef struct Watcher:
     int socket                       # gets the transaction's number when the intents end

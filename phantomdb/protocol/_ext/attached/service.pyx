@@ -20,8 +20,8 @@ from .sharing cimport SharingEngine
 from .views cimport describe_view
 from phantomdb.core._ext.storage.batch cimport Operation, operation_get
 from phantomdb.core._ext.storage.cursors.gaps cimport DeadKeys
-from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, Validation
-from phantomdb.core._ext.storage.full_disk cimport refuse_growing_batch
+from phantomdb.core._ext.storage.engine.engine cimport DURABILITY_COMMIT, Validation
+from phantomdb.core._ext.storage.engine.full_disk cimport refuse_growing_batch
 from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
 from phantomdb.core._ext.codec.keys cimport MAX_VALUE_BYTES, PREFIX_BYTES
 from phantomdb.core._ext.support.platform cimport (add_u32, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock,
@@ -32,10 +32,10 @@ from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_POINTER
 from phantomdb.core._ext.storage.sstable.format cimport Buffer, buffer_append, buffer_free, buffer_reserve
 from phantomdb.core._ext.support.status cimport (BUSY, COMMIT_UNKNOWN, IO_ERROR, NO_MEMORY, NO_OFFSET, ErrorDetail,
                                                  error_detail, fail, raise_status)
-from phantomdb.core._ext.storage.transactions.intents cimport Intents, intents_holder, intents_lock
-from phantomdb.core._ext.storage.transactions.read_set cimport ReadSet, read_set_clear, read_set_free, read_set_new
+from phantomdb.core._ext.storage.concurrency.intents cimport Intents, intents_holder, intents_lock
+from phantomdb.core._ext.storage.concurrency.read_set cimport ReadSet, read_set_clear, read_set_free, read_set_new
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.storage.transactions.write_set cimport write_set_add, write_set_mark
+from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_add, write_set_mark
 from phantomdb.core._ext.storage.tree.view cimport View, view_release
 from phantomdb.core._ext.storage.value_log.values cimport value_log_sync
 

@@ -2,7 +2,7 @@
 from libc.stdint cimport uint64_t
 
 from .page cimport Page
-from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.engine.engine cimport Engine
 from phantomdb.core._ext.storage.memtable.memtable cimport Memtable
 from phantomdb.core._ext.support.platform cimport mutex_t
 from phantomdb.core._ext.storage.tree.view cimport View

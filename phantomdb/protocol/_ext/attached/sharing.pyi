@@ -1,6 +1,6 @@
 """The owner's engine, whose memtables and newest timestamp other processes can read."""
 
-from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.engine.engine import Engine
 from phantomdb.core._ext.storage.replicas.replication import Replica
 
 class SharingEngine(Engine):

@@ -15,7 +15,7 @@ from .between cimport raise_u64, share_memory
 from .page cimport GAP_KEY_BYTES, SharedGap
 from phantomdb.core._ext.storage.cursors.cursor cimport KEY_SLACK_BYTES
 from phantomdb.core._ext.storage.cursors.gaps cimport DeadKeys, Gap, gaps_clear
-from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, WORK_FLUSH
+from phantomdb.core._ext.storage.engine.engine cimport DURABILITY_COMMIT, WORK_FLUSH
 from phantomdb.core._ext.storage.log.writer cimport log_current_segment, log_wait_durable
 from phantomdb.core._ext.storage.memtable.arena cimport arena_adopt, arena_unmap
 from phantomdb.core._ext.storage.memtable.memtable cimport (MEMTABLE_MAX_HEIGHT, memtable_new, memtable_order,

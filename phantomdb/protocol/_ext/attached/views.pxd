@@ -11,7 +11,7 @@ from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
 from .sharing cimport SharingEngine
-from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.engine.engine cimport Engine
 from phantomdb.core._ext.storage.shards cimport Sharding
 from phantomdb.core._ext.storage.sstable.format cimport Buffer
 from phantomdb.core._ext.storage.tree.view cimport View

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Protocol, cast
 from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import waiting
-from phantomdb.protocol._ext.answering import Answering
-from phantomdb.protocol._ext.sending import STRANGER_BYTES_MAX, STREAMED_BYTES, UNREAD_BYTES
 from phantomdb.query.errors import StatementCancelled
+from phantomdb.server._ext.answering import Answering
+from phantomdb.server._ext.sending import STRANGER_BYTES_MAX, STREAMED_BYTES, UNREAD_BYTES
 from phantomdb.server.admission.client import Client
 
 if TYPE_CHECKING:

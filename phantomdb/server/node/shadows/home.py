@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, NamedTuple
 from phantomdb.core.errors import CommitUnknown, CorruptionError
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import thread
-from phantomdb.protocol._ext.answering import WAITING_BYTES
-from phantomdb.protocol._ext.relaying import HomeEnd
-from phantomdb.protocol._ext.sending import STREAMED_BYTES
 from phantomdb.query.errors import SessionTerminated
 from phantomdb.query.frontends.moving import INSIDE, OUTSIDE, Loss
+from phantomdb.server._ext.answering import WAITING_BYTES
+from phantomdb.server._ext.relaying import HomeEnd
+from phantomdb.server._ext.sending import STREAMED_BYTES
 from phantomdb.server.delivery import Delivery
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import Conversation

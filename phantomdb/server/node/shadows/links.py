@@ -13,10 +13,10 @@ import msgspec
 
 from phantomdb.core.errors import CorruptionError, PhantomError
 from phantomdb.protocol import curve
-from phantomdb.protocol._ext.relaying import Framing, LinkEnd
-from phantomdb.protocol._ext.sending import RECEIVED_BYTES
 from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.sockets import ask_whether_alive
+from phantomdb.server._ext.relaying import Framing, LinkEnd
+from phantomdb.server._ext.sending import RECEIVED_BYTES
 from phantomdb.server.node.shadows.frames import FRAME_BYTES_MAX, HELLO, MAGIC, MONGO_MAGIC, Hello
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from typing import Final, Self
 
 from phantomdb.core._ext.codec.key_tuple import KeyCodec
 from phantomdb.core._ext.codec.record import RecordCodec
-from phantomdb.core._ext.storage.cursors.scan import Scan
+from phantomdb.core._ext.storage.engine.scan import Scan
 from phantomdb.core._ext.storage.transactions.transaction import TransactionScan
 from phantomdb.query._ext.values.field_path import FieldPath
 

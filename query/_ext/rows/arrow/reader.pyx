@@ -13,7 +13,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 
 from phantomdb.core._ext.support.platform cimport get_u64
-from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
+from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
 from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, RAISED, checked, fail
 from phantomdb.core._ext.support.status import keep_raised
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionScan
@@ -26,7 +26,7 @@ from phantomdb.core._ext.codec.scalars cimport (Buffer, VALUE_ANY, VALUE_BYTES, 
                                                 buffer_init, int_put)
 from .column cimport (ArrowArray, ArrowSchema, Batch, ColumnType, batch_bytes, batch_new, batch_release, batch_trim,
                       column_null, column_type, export_batch, export_schema, live_batches)
-from ..large_values.reading cimport TAG_BYTES, LargeValues, has_tag, tag_field
+from ..large_values cimport TAG_BYTES, LargeValues, has_tag, tag_field
 from ..row_identity cimport row_identity
 
 cdef enum ColumnSource:

@@ -6,8 +6,8 @@ import pyarrow as pa
 
 from phantomdb.query._ext.rows.packed_pairs import PackedPairs
 from phantomdb.query._ext.rows.row_format import ColumnIndex, RowFormat
-from phantomdb.query._ext.rows.row_writer import RowWriter
-from phantomdb.query._ext.rows.write_rules import Operation
+from phantomdb.query._ext.rows.writing.row_writer import RowWriter
+from phantomdb.query._ext.rows.writing.write_rules import Operation
 
 def value_bytes(kind: int, values: list[object]) -> list[bytes | None]:
     """Values of one kind as a record holds them; None stays None."""

@@ -26,8 +26,8 @@ from phantomdb.core._ext.codec.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMA
 from .column cimport ArrowArray, ArrowSchema
 from ..packed_pairs cimport PackedPairs
 from ..row_format cimport ColumnIndex, RowFormat, RowValues, row_values_free, row_values_init
-from ..row_writer cimport NO_ARBITER, RowWriter, Work
-from ..write_rules cimport Operation
+from ..writing.row_writer cimport NO_ARBITER, RowWriter, Work
+from ..writing.write_rules cimport Operation
 
 from phantomdb.core.errors import CorruptionError
 from phantomdb.query.errors import DatetimeOutOfRange

@@ -1,1 +1,1 @@
-"""Documents as rows: filters, indexes, scans, groups and writes."""
+"""Documents as rows: filters, indexes, scans and groups."""

@@ -2,8 +2,8 @@
 from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.engine cimport Engine
-from phantomdb.core._ext.storage.cursors.scan cimport Scan
+from phantomdb.core._ext.storage.engine.engine cimport Engine
+from phantomdb.core._ext.storage.engine.scan cimport Scan
 from phantomdb.core._ext.codec.key_tuple cimport KeyColumn
 from phantomdb.core._ext.codec.scalars cimport Buffer
 from .index cimport DocumentIndex, Entries

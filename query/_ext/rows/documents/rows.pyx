@@ -17,10 +17,10 @@ from libc.stdlib cimport free
 
 from .. import row_reader as _row_reader
 from phantomdb.core._ext.storage.sstable.block cimport KIND_PUT
-from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.engine.engine cimport Engine
 from phantomdb.core._ext.storage.hashing cimport key_hash
 from phantomdb.core._ext.codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
-from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
+from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
 from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.codec.document cimport document_append_bson, document_to_bson, document_to_fields

@@ -5,10 +5,10 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.cursors.scan cimport Row, Scan
+from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
 from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.storage.transactions.write_set cimport write_set_count
+from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_count
 from phantomdb.core._ext.codec.key_tuple cimport KeyCodec
 from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_free, buffer_init
 from .groups cimport Grouping

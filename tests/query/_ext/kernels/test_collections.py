@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 
-from phantomdb.query._ext.kernels import collections
+from phantomdb.query._ext.rows import aggregates as collections
 from phantomdb.query._ext.values.numerics import NumericExtreme
 from phantomdb.query.functions.long_arrays import indexed
 from phantomdb.query.values import NUMERIC, TEXT, array

@@ -17,8 +17,8 @@ import phantomdb
 from phantomdb.core._ext.support.giving_up import GiveUp
 from phantomdb.core.errors import LimitExceeded, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.query._ext.rows.row_changes import OnConflict, RowInsert
 from phantomdb.query._ext.rows.writes import begin
+from phantomdb.query._ext.rows.writing.row_changes import OnConflict, RowInsert
 from phantomdb.query.catalog.keys import CATALOG_PREFIX
 from phantomdb.query.catalog.storage import VERSION_BYTES, fence_key
 from phantomdb.query.errors import QueryError, UniqueViolation

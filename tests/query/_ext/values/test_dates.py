@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from phantomdb.query import context
-from phantomdb.query._ext.values import dates
+from phantomdb.query._ext.values.kernels import dates
 from phantomdb.query._ext.values.numerics import KERNELS, NumericSource
 from phantomdb.query._ext.values.row_expressions import interval_key
 from phantomdb.query._ext.values.timestamps import write_time

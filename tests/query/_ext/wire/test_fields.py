@@ -18,7 +18,7 @@ from phantomdb.core.errors import CorruptionError
 from phantomdb.files.export import write
 from phantomdb.files.formats import binary
 from phantomdb.query._ext.rows.arrow.writer import value_bytes
-from phantomdb.query._ext.values.dates import session_zone
+from phantomdb.query._ext.values.kernels.dates import session_zone
 from phantomdb.query._ext.wire import field_reader
 from phantomdb.query._ext.wire.field_reader import ValueReader, binary_rows, text_rows
 from phantomdb.query._ext.wire.field_writer import Columns, RowWriter

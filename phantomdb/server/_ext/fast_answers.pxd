@@ -1,0 +1,28 @@
+# The calls of a server's connection that can be answered at once.
+from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.protocol._ext.mutex cimport Mutex
+from phantomdb.protocol._ext.messagepack cimport Codec
+from phantomdb.protocol._ext.zmtp cimport Frame, Frames
+
+cdef class FastAnswers:
+    cdef Frames frames
+    cdef Codec codec
+    cdef public int handle
+    cdef Mutex mutex                 # of the connection
+    cdef bytearray unsent
+    cdef object waiting
+    cdef object put
+    cdef object keys, failure
+    cdef tuple refusals
+    cdef public long long generation_checked
+    cdef public bint is_sealed
+    cdef public bint is_ready
+    cdef public bint is_busy
+    cdef public dict calls
+    cdef public size_t count         # of the calls answered here, until its reader resets it
+    cdef public object is_current
+    cdef bint is_free(self) except -1
+    cdef bint next(self, Frame *frame) except -1
+    cdef int send(self, const char *data, size_t size) except -1
+    cdef bint answer(self, const Frame *frame, Buffer *out) except -1
+    cdef int write(self, number, tuple answer, Buffer *out) except -1

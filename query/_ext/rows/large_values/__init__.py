@@ -1,1 +1,0 @@
-"""Large values of rows, which are stored under keys of their own."""

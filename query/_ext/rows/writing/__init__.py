@@ -1,0 +1,1 @@
+"""Writing rows: their keys, index entries, constraints and large values."""
