@@ -20,7 +20,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, TransactionClosed
 from phantomdb.core.support import stopping
 from phantomdb.protocol._ext.attached.engine import intents_state, reads_state
-from phantomdb.protocol._ext.attached.service import Attachment, add_reads, add_writes
+from phantomdb.protocol._ext.attached.service import Attachment, add_remote_reads, add_writes
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink
@@ -77,7 +77,7 @@ class ServedCommits:
 
     def _begin(self, begin: Begin) -> int:
         core = TransactionCore(self._store.engine, begin.is_serializable, begin.snapshot, self._store.transaction_bytes)
-        add_reads(core, begin.reads, begin.joined_flags)
+        add_remote_reads(core, begin.reads, begin.joined_flags)
         number = next(self._numbers)
         self._idle[number] = core
         return number

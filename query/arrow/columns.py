@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.query._ext.rows.arrow.writer import ArrowColumn, python_values
+from phantomdb.query._ext.rows.arrow.writer import ArrowInput, python_values
 from phantomdb.query.arrow import values as arrow_values
 from phantomdb.query.arrow.values import digits_of, read_document
 from phantomdb.query.errors import NumericTooWide
@@ -66,16 +66,16 @@ def _decimal_type(values: Sequence[Decimal]) -> pa.DataType:
     return pa.decimal128(DECIMAL_DIGITS_MAX, max(scale, min(FREE_SCALE, DECIMAL_DIGITS_MAX - whole)))
 
 
-def as_stored(column: pa.Array, type_: Type, scales: pa.Array | None = None) -> ArrowColumn | None:
+def as_stored(column: pa.Array, type_: Type, scales: pa.Array | None = None) -> ArrowInput | None:
     """The column with the values of to_python(), if it gives them as the bytes that records hold."""
     import pyarrow as pa
 
     if type_.element is not None:
         elements = as_stored(column.values, type_.element) if pa.types.is_list(column.type) else None
-        return None if elements is None else ArrowColumn(type_.kind, column, elements)
+        return None if elements is None else ArrowInput(type_.kind, column, elements)
     if type_.kind is Kind.DECIMAL:
-        return ArrowColumn(type_.kind, column, None, scales) if pa.types.is_decimal128(column.type) else None
-    return ArrowColumn(type_.kind, column) if type_.kind in _AS_STORED and column.type == arrow_type(type_) else None
+        return ArrowInput(type_.kind, column, None, scales) if pa.types.is_decimal128(column.type) else None
+    return ArrowInput(type_.kind, column) if type_.kind in _AS_STORED and column.type == arrow_type(type_) else None
 
 
 def to_python(column: pa.ChunkedArray | pa.Array, type_: Type, scales: pa.Array | None = None) -> list[object]:

@@ -38,7 +38,7 @@ _RANGES = {
 }
 _AS_THEY_ARE = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.BYTES})
 _PARSED = (Kind.DECIMAL, Kind.JSON, Kind.ARRAY)
-_CODES = (field_reader.NUMERIC, field_reader.JSONB, field_reader.ARRAY)
+_CODES = (field_reader.READ_NUMERIC, field_reader.READ_JSONB, field_reader.READ_ARRAY)
 _UUID = "^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$"
 
 

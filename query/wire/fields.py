@@ -40,19 +40,19 @@ _BINARY_WRITERS = {
     _UUID: field_writer.BINARY_UUID,
 }
 _BINARY_READERS = {
-    **dict.fromkeys(_INTEGERS, field_reader.BINARY_INTEGER),
-    **dict.fromkeys(_FLOATS, field_reader.BINARY_FLOAT),
-    **dict.fromkeys((_TIMESTAMP, _TIMESTAMPTZ), field_reader.BINARY_TIMESTAMP),
-    _BOOL: field_reader.BINARY_BOOLEAN,
-    _BYTEA: field_reader.BINARY_BYTES,
-    _DATE: field_reader.BINARY_DATE,
-    _NUMERIC: field_reader.BINARY_NUMERIC,
-    _UUID: field_reader.BINARY_UUID,
+    **dict.fromkeys(_INTEGERS, field_reader.READ_BINARY_INTEGER),
+    **dict.fromkeys(_FLOATS, field_reader.READ_BINARY_FLOAT),
+    **dict.fromkeys((_TIMESTAMP, _TIMESTAMPTZ), field_reader.READ_BINARY_TIMESTAMP),
+    _BOOL: field_reader.READ_BINARY_BOOLEAN,
+    _BYTEA: field_reader.READ_BINARY_BYTES,
+    _DATE: field_reader.READ_BINARY_DATE,
+    _NUMERIC: field_reader.READ_BINARY_NUMERIC,
+    _UUID: field_reader.READ_BINARY_UUID,
 }
 _TEXT_READERS = {
-    **dict.fromkeys(_INTEGERS, field_reader.INTEGER),
-    _NUMERIC: field_reader.NUMERIC,
-    _JSONB: field_reader.JSONB,
+    **dict.fromkeys(_INTEGERS, field_reader.READ_INTEGER),
+    _NUMERIC: field_reader.READ_NUMERIC,
+    _JSONB: field_reader.READ_JSONB,
 }
 
 
@@ -103,30 +103,30 @@ def reader_of(type_: Type, is_binary: bool, encoding: str = "utf-8", oid: int | 
     oid = oid or own
     if type_.is_text and oid in _TEXTS and type_.length is None:
         return FieldReader(
-            field_reader.UTF8 if is_utf8 else field_reader.CALL, kind, lambda data: decoded(data, encoding)
+            field_reader.READ_UTF8 if is_utf8 else field_reader.READ_CALL, kind, lambda data: decoded(data, encoding)
         )
     if type_ == VOID:
-        return FieldReader(field_reader.CALL, kind, lambda _data: None)
+        return FieldReader(field_reader.READ_CALL, kind, lambda _data: None)
     if is_binary:
         read = binary_reader(type_, encoding, oid)
     else:
         parse = caster(TEXT, type_) if type_.element is None else lambda text: _array(text, type_)
         read = lambda data: parse(decoded(data, encoding))
     if type_.is_text and oid == own and oid in _VARYING and is_utf8:
-        return FieldReader(field_reader.UTF8, kind, read, limit=type_.length or -1)
+        return FieldReader(field_reader.READ_UTF8, kind, read, limit=type_.length or -1)
     if not (is_binary or is_utf8):
-        return FieldReader(field_reader.CALL, kind, read)
-    function, other = (read, field_reader.CALL) if is_binary else (parse, field_reader.PARSED)
+        return FieldReader(field_reader.READ_CALL, kind, read)
+    function, other = (read, field_reader.READ_CALL) if is_binary else (parse, field_reader.READ_PARSED)
     if oid != own:
         return FieldReader(other, kind, function)
     if (element := _element(type_)) is not None:
         inner = reader_of(element, is_binary, encoding)
-        if inner.code in (other, field_reader.CALL) or element.kind > Kind.UUID:
+        if inner.code in (other, field_reader.READ_CALL) or element.kind > Kind.UUID:
             return FieldReader(other, kind, function)
-        code = field_reader.BINARY_ARRAY if is_binary else field_reader.ARRAY
+        code = field_reader.READ_BINARY_ARRAY if is_binary else field_reader.READ_ARRAY
         return FieldReader(code, kind, function, shown_oid(element), element=inner)
     if is_binary and oid == _JSONB and is_utf8:
-        return FieldReader(field_reader.BINARY_JSONB, kind, function)
+        return FieldReader(field_reader.READ_BINARY_JSONB, kind, function)
     whole_digits = -1 if type_.precision is None else type_.precision - (type_.scale or 0)
     if type_.precision is not None and (oid != _NUMERIC or whole_digits < 0):  # every value has to be fitted
         return FieldReader(other, kind, function)

@@ -32,12 +32,11 @@ from .scalars cimport (BSON_TIMESTAMP_BYTES, Buffer, DECIMAL_NEGATIVE, VALUE_ARR
                        buffer_reserve, digits_append, fits_32, float_get, int_append, int_get, int_put, is_scalar,
                        is_utf8, moment_text, number_parse, number_text)
 
-cdef object _Decimal = _decimal.Decimal
 cdef object _datetime = _datetime_class
 
 cdef enum:
-    STACK_BYTES = 1024
-    STACK_ENDS = 64
+    DOCUMENT_STACK_BYTES = 1024
+    DOCUMENT_STACK_ENDS = 64
     LONG_BYTES = 8
     WIDTH_SHIFT = 4                  # of the first byte of a container
     MOST_MEMBERS = 32                # that are searched one by one
@@ -59,7 +58,7 @@ MISSING = _Missing()
 MAX_DEPTH = MAX_DOCUMENT_DEPTH
 
 
-cdef inline int damaged(const char *message) noexcept nogil:
+cdef inline int damaged_document(const char *message) noexcept nogil:
     return fail(CORRUPTION, message, NULL, <uint64_t> NO_OFFSET)
 
 
@@ -75,19 +74,19 @@ cdef int container_open(const char *p, size_t size, Container *out) noexcept nog
     cdef int first
     cdef uint64_t count
     if size < 2:
-        return damaged("a container is cut off")
+        return damaged_document("a container is cut off")
     first = <uint8_t> p[0]
     out.kind = first & DOCUMENT_KIND_MASK
     out.width = 1 << (first >> WIDTH_SHIFT)
     if (out.kind != VALUE_JSON and out.kind != VALUE_ARRAY) or first >> WIDTH_SHIFT > 2:
-        return damaged("a value of an unknown kind")
+        return damaged_document("a value of an unknown kind")
     if size < 1 + <size_t> out.width:
-        return damaged("a container is cut off")
+        return damaged_document("a container is cut off")
     count = read_end(p + 1, out.width)
     out.piece_count = count * 2 if out.kind == VALUE_JSON else count
     size -= 1 + out.width
     if out.piece_count * out.width > size:
-        return damaged("a container is cut off")
+        return damaged_document("a container is cut off")
     out.ends = p + 1 + out.width
     out.payload = out.ends + out.piece_count * out.width
     out.payload_size = size - out.piece_count * out.width
@@ -100,7 +99,7 @@ cdef int container_piece(const Container *container, uint64_t index, const char 
     if index:
         start = read_end(at - container.width, container.width)
     if start > end or end > container.payload_size:
-        return damaged("a piece of a container is out of bounds")
+        return damaged_document("a piece of a container is out of bounds")
     p[0] = container.payload + start
     size[0] = end - start
     return 0
@@ -248,9 +247,9 @@ cdef int put_value(object value, Buffer *out, Buffer *ends, int depth, bint is_b
 
 
 cdef int append_value(object value, Buffer *out, bint is_bson) except -1:
-    cdef char storage[STACK_ENDS * 4]
+    cdef char storage[DOCUMENT_STACK_ENDS * 4]
     cdef Buffer ends
-    buffer_init(&ends, storage, STACK_ENDS * 4)
+    buffer_init(&ends, storage, DOCUMENT_STACK_ENDS * 4)
     try:
         return put_value(value, out, &ends, 0, is_bson)
     finally:
@@ -266,10 +265,10 @@ cdef int document_append_bson(object value, Buffer *out) except -1:
 
 
 cdef int document_append_fields(dict document, bint keeps_id, Buffer *out) except -1:
-    cdef char storage[STACK_ENDS * 4]
+    cdef char storage[DOCUMENT_STACK_ENDS * 4]
     cdef Buffer ends
     cdef size_t start = out.size
-    buffer_init(&ends, storage, STACK_ENDS * 4)
+    buffer_init(&ends, storage, DOCUMENT_STACK_ENDS * 4)
     try:
         if keeps_id:
             put_member("_id", document["_id"], start, out, &ends, 1, True)
@@ -328,7 +327,7 @@ cdef object get_value(const char *p, size_t size, int depth, bint is_bson):
     cdef dict members
     cdef list items
     if size == 0:
-        checked(damaged("a value has no bytes"))
+        checked(damaged_document("a value has no bytes"))
     kind = <uint8_t> p[0]
     if kind == VALUE_NULL:
         return None
@@ -340,7 +339,7 @@ cdef object get_value(const char *p, size_t size, int depth, bint is_bson):
         return scalar_to_python(kind, p + 1, size - 1)
     checked(container_open(p, size, &container))
     if depth == MAX_DOCUMENT_DEPTH:
-        checked(damaged("a document is nested too deeply"))
+        checked(damaged_document("a document is nested too deeply"))
     if container.kind == VALUE_ARRAY:
         items = []
         for i in range(container.piece_count):
@@ -359,7 +358,7 @@ cdef int document_to_fields(const char *p, size_t size, tuple projection, dict m
     cdef uint64_t i
     checked(container_open(p, size, &container))
     if container.kind != VALUE_JSON:
-        checked(damaged("the fields of a document are not an object"))
+        checked(damaged_document("the fields of a document are not an object"))
     if projection is None:
         return get_members(&container, 0, True, members)
     for i in range(0, container.piece_count, 2):
@@ -429,7 +428,7 @@ cdef int document_find(const char *p, size_t size, tuple path, const char **valu
     cdef int status
     for step in path:
         if size == 0:
-            checked(damaged("a value has no bytes"))
+            checked(damaged_document("a value has no bytes"))
         if is_scalar(<uint8_t> p[0]):
             return 0
         checked(container_open(p, size, &container))
@@ -465,7 +464,7 @@ cdef int json_string(const char *p, size_t size, Buffer *out) noexcept nogil:
     cdef uint8_t byte
     cdef int status = buffer_byte(out, 34)
     if not is_utf8(p, size):
-        return damaged("a text is not UTF-8")
+        return damaged_document("a text is not UTF-8")
     if status == 0:
         status = buffer_reserve(out, size + 1)
     while status == 0 and p < end:
@@ -519,16 +518,16 @@ cdef int json_bson(int kind, const char *p, size_t size, Buffer *out) noexcept n
         return json_string(p, size, out)
     if kind == VALUE_REGEX:
         zero = <const char *> memchr(p, 0, size)
-        return json_string(p, zero - p, out) if zero != NULL else damaged("a regex is damaged")
+        return json_string(p, zero - p, out) if zero != NULL else damaged_document("a regex is damaged")
     if kind == VALUE_MIN_KEY:
         return buffer_append(out, b"\"MinKey\"", 8)
     if kind == VALUE_MAX_KEY:
         return buffer_append(out, b"\"MaxKey\"", 8)
     if kind == VALUE_BINARY:
-        return json_bytes(p + 1, size - 1, out) if size else damaged("a binary is damaged")
+        return json_bytes(p + 1, size - 1, out) if size else damaged_document("a binary is damaged")
     if kind == VALUE_BSON_TIMESTAMP:
         if size != BSON_TIMESTAMP_BYTES:
-            return damaged("a timestamp is damaged")
+            return damaged_document("a timestamp is damaged")
         stamp = get_u64(p)
         status = buffer_byte(out, 34)
         if status == 0:
@@ -583,7 +582,7 @@ cdef int json_value(const char *p, size_t size, Buffer *out, int depth) noexcept
     cdef int kind, status
     cdef bint is_object
     if size == 0:
-        return damaged("a value has no bytes")
+        return damaged_document("a value has no bytes")
     kind = <uint8_t> p[0]
     if is_scalar(kind):
         p += 1
@@ -609,7 +608,7 @@ cdef int json_value(const char *p, size_t size, Buffer *out, int depth) noexcept
         return buffer_byte(out, 34) if status == 0 else status
     status = container_open(p, size, &container)
     if status == 0 and depth == MAX_DOCUMENT_DEPTH:
-        status = damaged("a document is nested too deeply")
+        status = damaged_document("a document is nested too deeply")
     if status < 0:
         return status
     is_object = container.kind == VALUE_JSON
@@ -636,9 +635,9 @@ cdef int document_json(const char *p, size_t size, Buffer *out) noexcept nogil:
 def encode(value, bint is_bson=False):
     """A value as a document. TypeError: it cannot be stored; LimitExceeded: nested too deeply. `is_bson` follows
     PyMongo: datetimes are cut to milliseconds and naive ones are UTC; an int over 64 bits is an OverflowError."""
-    cdef char storage[STACK_BYTES]
+    cdef char storage[DOCUMENT_STACK_BYTES]
     cdef Buffer out
-    buffer_init(&out, storage, STACK_BYTES)
+    buffer_init(&out, storage, DOCUMENT_STACK_BYTES)
     try:
         append_value(value, &out, is_bson)
         return PyBytes_FromStringAndSize(out.data, out.size)
@@ -683,10 +682,10 @@ def get(data, tuple path not None):
 
 def to_json_text(data):
     """JSON in UTF-8 without blanks; what JSON lacks becomes a string."""
-    cdef char storage[STACK_BYTES]
+    cdef char storage[DOCUMENT_STACK_BYTES]
     cdef Input source
     cdef Buffer out
-    buffer_init(&out, storage, STACK_BYTES)
+    buffer_init(&out, storage, DOCUMENT_STACK_BYTES)
     input_open(&source, data, "a document")
     try:
         checked(document_json(source.data, source.size, &out))

@@ -41,12 +41,11 @@ from .scalars cimport (BSON_TIMESTAMP_BYTES, Buffer, DAY_MICROSECONDS, OBJECT_ID
                        float_append, float_get, int_append, int_get, is_scalar, span_append, span_get)
 
 cdef extern from *:
-    uint64_t swap_bytes "__builtin_bswap64"(uint64_t value) noexcept nogil
     bint add_overflows "__builtin_add_overflow"(int64_t a, int64_t b, int64_t *sum) noexcept nogil
 
 cdef enum:
-    STACK_BYTES = 512
-    STACK_ENDS = 64
+    KEY_STACK_BYTES = 512
+    KEY_STACK_ENDS = 64
     # classes of ANY, in their order; on disk. Numbers stand between null and text.
     ANY_END = 0x00
     ANY_MIN_KEY = 0x08
@@ -393,7 +392,7 @@ cdef int key_append_null(const KeyColumn *column, Buffer *out) noexcept nogil:
 
 
 cdef int key_append_object(const KeyColumn *column, object value, Buffer *out) except -1:
-    cdef char storage[STACK_BYTES]
+    cdef char storage[KEY_STACK_BYTES]
     cdef Buffer scratch
     cdef int64_t number
     cdef int overflow = 0
@@ -403,7 +402,7 @@ cdef int key_append_object(const KeyColumn *column, object value, Buffer *out) e
             return checked(put_int(number, out))
     if value is None:
         return checked(key_append_null(column, out))
-    buffer_init(&scratch, storage, STACK_BYTES)
+    buffer_init(&scratch, storage, KEY_STACK_BYTES)
     try:
         value_append(column.kind, value, &scratch)
         return checked(key_append(column, scratch.data, scratch.size, out))
@@ -462,11 +461,11 @@ cdef class KeyCodec:
 
     def encode(self, values, count=None):
         """The key of a list or tuple of values, None for NULL; with `count`, of only the first `count` values."""
-        cdef char storage[STACK_BYTES]
+        cdef char storage[KEY_STACK_BYTES]
         cdef Buffer out
         if count is None and len(values) != self.count:
             raise ValueError(f"{len(values)} values for a key of {self.count} columns")
-        buffer_init(&out, storage, STACK_BYTES)
+        buffer_init(&out, storage, KEY_STACK_BYTES)
         try:
             self.append(values, self.count if count is None else count, &out)
             return PyBytes_FromStringAndSize(out.data, out.size)
@@ -475,8 +474,8 @@ cdef class KeyCodec:
 
     def decode(self, data, size_t offset=0):
         """The values of the key that begins at `offset`; what follows it is ignored."""
-        cdef char storage[STACK_BYTES]
-        cdef char ends_storage[STACK_ENDS * 4]
+        cdef char storage[KEY_STACK_BYTES]
+        cdef char ends_storage[KEY_STACK_ENDS * 4]
         cdef Buffer scratch, ends
         cdef Input key
         cdef const char *p
@@ -486,8 +485,8 @@ cdef class KeyCodec:
         cdef tuple row
         cdef object value
         input_open(&key, data, "a key")
-        buffer_init(&scratch, storage, STACK_BYTES)
-        buffer_init(&ends, ends_storage, STACK_ENDS * 4)
+        buffer_init(&scratch, storage, KEY_STACK_BYTES)
+        buffer_init(&ends, ends_storage, KEY_STACK_ENDS * 4)
         try:
             if offset > key.size:
                 raise ValueError("the offset is beyond the key")
@@ -510,8 +509,8 @@ cdef class KeyCodec:
 
     def skip(self, data, size_t offset=0, count=None):
         """The offset after the first `count` values (None: all) of the key that begins at `offset`."""
-        cdef char storage[STACK_BYTES]
-        cdef char ends_storage[STACK_ENDS * 4]
+        cdef char storage[KEY_STACK_BYTES]
+        cdef char ends_storage[KEY_STACK_ENDS * 4]
         cdef Buffer scratch, ends
         cdef Input key
         cdef const char *p
@@ -519,8 +518,8 @@ cdef class KeyCodec:
         if skipped > self.count:
             raise ValueError(f"{skipped} of {self.count} columns of a key")
         input_open(&key, data, "a key")
-        buffer_init(&scratch, storage, STACK_BYTES)
-        buffer_init(&ends, ends_storage, STACK_ENDS * 4)
+        buffer_init(&scratch, storage, KEY_STACK_BYTES)
+        buffer_init(&ends, ends_storage, KEY_STACK_ENDS * 4)
         try:
             if offset > key.size:
                 raise ValueError("the offset is beyond the key")

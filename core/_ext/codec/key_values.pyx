@@ -16,7 +16,6 @@ cdef extern from *:
     uint64_t swap_bytes "__builtin_bswap64"(uint64_t value) noexcept nogil
 
 cdef enum:
-    STACK_DIGITS = 128
     # the most trailing zeros that a decimal is written out with: as many as a declared type can have
     PLAIN_ZEROS_MAX = 1000
 

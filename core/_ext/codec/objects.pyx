@@ -8,7 +8,7 @@ from cpython.bytes cimport (PyBytes_AS_STRING, PyBytes_Check, PyBytes_CheckExact
 from cpython.datetime cimport (PyDate_Check, PyDateTime_Check, PyTime_Check, date_new, datetime_new, import_datetime,
                                time_new)
 from cpython.float cimport PyFloat_AS_DOUBLE, PyFloat_Check
-from cpython.long cimport PyLong_Check
+from cpython.long cimport PyLong_AsLongLongAndOverflow, PyLong_Check
 from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
@@ -23,7 +23,7 @@ from .scalars cimport (Buffer, Civil, DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, MIN_
                         days_from_civil, fits_32, float_append, float_get, int_append, int_get, moment_get,
                         number_parse, number_text, span_append, span_get)
 
-import datetime as _datetime
+import datetime as _datetimes
 import decimal as _decimal
 import sys as _sys
 
@@ -37,7 +37,6 @@ cdef extern from "Python.h":
     bint PyDict_CheckExact(object value) noexcept
     bint PyList_CheckExact(object value) noexcept
     bint PyBool_Check(object value) noexcept
-    long long PyLong_AsLongLongAndOverflow(object value, int *overflow) except? -1
     char *PyOS_double_to_string(double value, char format, int precision, int flags, int *kind) except NULL
     double PyOS_string_to_double(const char *text, char **end, PyObject *overflow_error) except? -1.0
     void PyMem_Free(void *p) noexcept
@@ -66,7 +65,7 @@ cdef extern from "datetime.h":
 import_datetime()
 
 cdef enum:
-    STACK_BYTES = 256
+    SCALAR_STACK_BYTES = 256
 
 cdef tuple KIND_NAMES = ("None", "bool", "int", "float", "decimal.Decimal", "str", "bytes", "datetime.date",
                          "datetime.time", "datetime.datetime without a zone", "datetime.datetime with a zone",
@@ -83,7 +82,7 @@ cdef dict _writers = {}                          # class -> function: value -> (
 cdef dict _readers = {}                          # kind -> function: payload -> value
 cdef object _invalid_document = TypeError
 cdef object _own = None
-cdef object _utc = _datetime.timezone.utc
+cdef object _utc = _datetimes.timezone.utc
 
 
 def register_values(interval_class, json_null, infinite):
@@ -227,7 +226,7 @@ cdef bint is_uuid(object value) except -1:
 
 # -------------------------------------------------------------------- into bytes
 
-cdef int put_int(object value, Buffer *out) except -1:
+cdef int append_int(object value, Buffer *out) except -1:
     cdef int overflow = 0
     cdef int64_t number = PyLong_AsLongLongAndOverflow(value, &overflow)
     if overflow:
@@ -235,7 +234,7 @@ cdef int put_int(object value, Buffer *out) except -1:
     return checked(int_append(out, number))
 
 
-cdef int put_decimal(object value, Buffer *out) except -1:
+cdef int append_decimal(object value, Buffer *out) except -1:
     cdef Py_ssize_t size
     cdef str text = str(value)
     cdef const char *p = PyUnicode_AsUTF8AndSize(text, &size)
@@ -269,7 +268,7 @@ cdef int put_datetime(object value, Buffer *out, bint has_zone) except -1:
     return checked(int_append(out, moment))
 
 
-cdef int put_interval(object value, Buffer *out) except -1:
+cdef int append_interval(object value, Buffer *out) except -1:
     cdef Span span
     if _Interval is None or not isinstance(value, _Interval):
         return wrong_type(VALUE_INTERVAL, value)
@@ -286,7 +285,7 @@ cdef int scalar_append(int kind, object value, Buffer *out) except -1:
     if kind == VALUE_INT:
         if not PyLong_Check(value) or PyBool_Check(value):
             return wrong_type(kind, value)
-        return put_int(value, out)
+        return append_int(value, out)
     if kind == VALUE_TEXT:
         if not PyUnicode_Check(value):
             return wrong_type(kind, value)
@@ -303,7 +302,7 @@ cdef int scalar_append(int kind, object value, Buffer *out) except -1:
     if kind == VALUE_DECIMAL:
         if not isinstance(value, _Decimal):
             return wrong_type(kind, value)
-        return put_decimal(value, out)
+        return append_decimal(value, out)
     if kind == VALUE_BYTES:
         if not PyBytes_Check(value):
             return wrong_type(kind, value)
@@ -329,7 +328,7 @@ cdef int scalar_append(int kind, object value, Buffer *out) except -1:
             return 0
         return put_datetime(value, out, kind == VALUE_TIMESTAMPTZ)
     if kind == VALUE_INTERVAL:
-        return put_interval(value, out)
+        return append_interval(value, out)
     if kind == VALUE_UUID:
         if not is_uuid(value):
             return wrong_type(kind, value)
@@ -362,7 +361,7 @@ cdef int float_parse(const char *text, size_t size, double *out) noexcept with g
 
 # -------------------------------------------------------------------- out of bytes
 
-cdef object damaged(str what):
+cdef object raise_damaged(str what):
     cdef bytes message = what.encode()
     raise_status(fail(CORRUPTION, message, NULL, <uint64_t> NO_OFFSET))
 
@@ -371,20 +370,20 @@ cdef object get_text(const char *p, size_t size):
     try:
         return PyUnicode_DecodeUTF8(p, size, NULL)
     except UnicodeDecodeError:
-        return damaged("a text is not UTF-8")
+        return raise_damaged("a text is not UTF-8")
 
 
 cdef object get_decimal(const char *p, size_t size):
-    cdef char storage[STACK_BYTES]
+    cdef char storage[SCALAR_STACK_BYTES]
     cdef Buffer text
     if (number := stored_numeric(p, size)) is not None:
         return (<Numeric> number).decimal()
-    buffer_init(&text, storage, STACK_BYTES)
+    buffer_init(&text, storage, SCALAR_STACK_BYTES)
     try:
         checked(number_text(p, size, &text))
         return _Decimal(PyUnicode_DecodeUTF8(text.data, text.size, NULL))
     except ArithmeticError:
-        return damaged("a decimal has an impossible exponent")
+        return raise_damaged("a decimal has an impossible exponent")
     finally:
         buffer_free(&text)
 
@@ -392,7 +391,7 @@ cdef object get_decimal(const char *p, size_t size):
 cdef object get_uuid(const char *p, size_t size):
     cdef object value
     if size != UUID_BYTES:
-        return damaged("a uuid has a wrong size")
+        return raise_damaged("a uuid has a wrong size")
     if _UUID is None:
         load_uuids()
     value = _new(_UUID)                                     # without the checks of its constructor, ten times as fast
@@ -437,7 +436,7 @@ cdef object scalar_to_python(int kind, const char *p, size_t size):
     if kind == VALUE_BOOL:
         checked(int_get(p, size, &number))
         if number != 0 and number != 1:
-            return damaged("a bool is neither true nor false")
+            return raise_damaged("a bool is neither true nor false")
         return number == 1
     if kind == VALUE_DECIMAL:
         return get_decimal(p, size)
@@ -454,4 +453,4 @@ cdef object scalar_to_python(int kind, const char *p, size_t size):
         return get_uuid(p, size)
     if VALUE_OBJECT_ID <= kind <= VALUE_CODE:
         return registered_to_python(kind, PyBytes_FromStringAndSize(p, size))
-    return damaged("a value of an unknown kind")
+    return raise_damaged("a value of an unknown kind")

@@ -24,7 +24,7 @@ from .scalars cimport (Buffer, VALUE_ANY, VALUE_ARRAY, VALUE_BOOL, VALUE_INT, VA
                        buffer_reserve, int_append)
 
 cdef enum:
-    STACK_BYTES = 1024
+    RECORD_STACK_BYTES = 1024
     STACK_FIELDS = 128
 
 
@@ -165,7 +165,7 @@ cdef class RecordCodec:
     cdef int append(self, object values, Buffer *out) except -1:
         cdef ValueBytes stack[STACK_FIELDS]
         cdef ValueBytes *fields = stack
-        cdef char storage[STACK_BYTES]
+        cdef char storage[RECORD_STACK_BYTES]
         cdef Buffer bytes
         cdef tuple row = values if type(values) is tuple else tuple(values)
         if len(row) != self.count:
@@ -174,7 +174,7 @@ cdef class RecordCodec:
             fields = <ValueBytes *> malloc(self.count * sizeof(ValueBytes))
             if fields == NULL:
                 raise MemoryError()
-        buffer_init(&bytes, storage, STACK_BYTES)
+        buffer_init(&bytes, storage, RECORD_STACK_BYTES)
         try:
             row_values(self.kind_array, row, self.count, fields, &bytes)
             return checked(record_put(fields, self.count, out))
@@ -185,9 +185,9 @@ cdef class RecordCodec:
 
     def encode(self, values):
         """The record of a list or tuple of values, None for NULL."""
-        cdef char storage[STACK_BYTES]
+        cdef char storage[RECORD_STACK_BYTES]
         cdef Buffer out
-        buffer_init(&out, storage, STACK_BYTES)
+        buffer_init(&out, storage, RECORD_STACK_BYTES)
         try:
             self.append(values, &out)
             return PyBytes_FromStringAndSize(out.data, out.size)

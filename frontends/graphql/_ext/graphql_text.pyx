@@ -11,7 +11,7 @@ in their constants. A shape is a document, too: a line number in it identifies t
 from cpython.unicode cimport PyUnicode_DecodeUTF8
 from libc.string cimport memchr
 
-include "buffers.pxi"
+from .buffers cimport Buffer
 
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL
@@ -21,7 +21,7 @@ cdef enum Kind:
     WRONG = 1                            # not a token: the parser will report it
     OTHER = 2                            # a name or a punctuator
     INT = 3
-    FLOAT = 4
+    FLOAT_TOKEN = 4
     STRING = 5
 
 cdef enum:
@@ -58,14 +58,14 @@ cdef int _number(const unsigned char *s, Py_ssize_t size, Token *token) noexcept
     if at < 0 or (s[first] == c'0' and at > first + 1):
         return WRONG
     if at < size and s[at] == c'.':
-        token.kind, at = FLOAT, _after_digits(s, size, at + 1)
+        token.kind, at = FLOAT_TOKEN, _after_digits(s, size, at + 1)
         if at < 0:
             return WRONG
     if at < size and (s[at] | 32) == c'e':
         at += 1
         if at < size and (s[at] == c'+' or s[at] == c'-'):
             at += 1
-        token.kind, at = FLOAT, _after_digits(s, size, at)
+        token.kind, at = FLOAT_TOKEN, _after_digits(s, size, at)
         if at < 0:
             return WRONG
     if at < size and (s[at] == c'.' or _is_letter(s[at])):
@@ -184,7 +184,7 @@ cdef int _piece(const unsigned char *s, Py_ssize_t size, Py_ssize_t at, Token *t
 cdef bytes _lines(int kind, bint is_list):
     if kind == STRING:
         return b'[""]\n' if is_list else b'""\n'
-    if kind == FLOAT:
+    if kind == FLOAT_TOKEN:
         return b"[0.0]\n" if is_list else b"0.0\n"
     return b"[0]\n" if is_list else b"0\n"
 

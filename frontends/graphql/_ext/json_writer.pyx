@@ -17,10 +17,9 @@ from libc.math cimport isfinite, llround
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.string cimport strlen
 
-include "buffers.pxi"
+from .buffers cimport Buffer
 
 cdef extern from "Python.h":
-    const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL
     char *PyOS_double_to_string(double value, char format, int precision, int flags, int *kind) except NULL
     bint PyUnicode_IS_ASCII(object text)
     int Py_DTSF_ADD_DOT_0

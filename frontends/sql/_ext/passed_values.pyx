@@ -7,7 +7,7 @@ from cpython.long cimport PyLong_AsLongLongAndOverflow
 from collections.abc import Mapping
 
 from phantomdb.query.plans.builder import type_of_value
-from phantomdb.query.values import BIGINT, INT, TEXT
+from phantomdb.query.values import BIGINT, INT, TEXT as TEXT_TYPE
 from phantomdb.query.values.parameters import bound_value
 
 
@@ -32,7 +32,7 @@ cdef object type_of(value):
         number = PyLong_AsLongLongAndOverflow(value, &overflow)
         if not overflow:
             return INT if -0x80000000LL <= number <= 0x7FFFFFFFLL else BIGINT
-    return TEXT if type(value) is str else type_of_value(value)
+    return TEXT_TYPE if type(value) is str else type_of_value(value)
 
 
 cdef bint is_bound(value) except -1:

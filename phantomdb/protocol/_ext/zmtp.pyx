@@ -24,7 +24,7 @@ cdef enum:
     READ_BYTES = 1 << 12             # at least; more where the next message is larger
     READ_BYTES_MAX = 1 << 20
     KEPT_BYTES = 1 << 18             # the largest buffer that is kept when it is empty
-    STACK_BYTES = 1024
+    FRAME_STACK_BYTES = 1024
 
 
 cdef int os_error() except -1:
@@ -64,10 +64,10 @@ cdef void end_message(Buffer *out, size_t body_start) noexcept:
 
 def framed(Codec codec not None, message):
     """A message with the head of its frame. TypeError, ValueError: it cannot be written."""
-    cdef char storage[STACK_BYTES]
+    cdef char storage[FRAME_STACK_BYTES]
     cdef Buffer out
     cdef size_t body_start
-    buffer_init(&out, storage, STACK_BYTES)
+    buffer_init(&out, storage, FRAME_STACK_BYTES)
     try:
         body_start = begin_message(&out)
         codec.put(message, &out, 0)

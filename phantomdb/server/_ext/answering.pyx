@@ -8,10 +8,8 @@ This is the base of the classes in phantomdb/server/node/ that have everything e
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_FromStringAndSize
 
-from . import sending
-
 WAITING_BYTES = 1 << 20
-cdef Py_ssize_t UNREAD_BYTES = sending.UNREAD_BYTES
+cdef Py_ssize_t _UNREAD_BYTES = UNREAD_BYTES
 
 
 cdef class Answering(Sender):
@@ -123,7 +121,7 @@ cdef class Answering(Sender):
                 self._put(answer)
             has_more, size = conversation.has_more, len(self._received)
             self._is_busy = (self._is_draining or not self._is_gone) and (size > 0 or has_more)
-            self._is_stalled = self._is_busy and not self._is_gone and len(self._unsent) > UNREAD_BYTES
+            self._is_stalled = self._is_busy and not self._is_gone and len(self._unsent) > _UNREAD_BYTES
             is_over = self._is_gone and not self._is_busy
             if self._is_busy and not self._is_stalled:
                 if has_more:

@@ -14,11 +14,9 @@ from phantomdb.protocol._ext.zmtp cimport HEAD_BYTES_MAX, Frame, Frames, begin_m
 
 cdef extern from "<sys/socket.h>" nogil:
     ssize_t send(int handle, const void *data, size_t size, int flags)
-    int MSG_NOSIGNAL
-    int MSG_DONTWAIT
 
 cdef enum:
-    STACK_BYTES = 4096
+    ANSWER_STACK_BYTES = 4096
     CALL_BYTES_MAX = 4096            # large values are synced at once, and that takes time
     ANSWERS_BYTES = 1 << 20          # at a time; the rest takes a thread, at the client's pace
 
@@ -40,11 +38,11 @@ cdef class FastAnswers:
                 and self.generation_checked == self.keys.generation)
 
     def serve(self):
-        cdef char storage[STACK_BYTES]
+        cdef char storage[ANSWER_STACK_BYTES]
         cdef Buffer out
         cdef Frame frame
         cdef Py_ssize_t count
-        buffer_init(&out, storage, STACK_BYTES)
+        buffer_init(&out, storage, ANSWER_STACK_BYTES)
         self.mutex.acquire()
         try:
             if self.is_sealed or not self.is_free():
@@ -72,9 +70,9 @@ cdef class FastAnswers:
             return False
 
     def finish(self, number, tuple answer not None):
-        cdef char storage[STACK_BYTES]
+        cdef char storage[ANSWER_STACK_BYTES]
         cdef Buffer out
-        buffer_init(&out, storage, STACK_BYTES)
+        buffer_init(&out, storage, ANSWER_STACK_BYTES)
         self.mutex.acquire()
         try:
             if self.is_sealed or self.handle < 0 or self.waiting or self.unsent:
@@ -98,12 +96,12 @@ cdef class FastAnswers:
 
     def answer_message(self, bytes message not None):
         """The answer to a message. Empty: it comes later. None: the message needs the general path."""
-        cdef char storage[STACK_BYTES]
+        cdef char storage[ANSWER_STACK_BYTES]
         cdef Buffer out
         cdef Frame frame
         cdef size_t head
         frame.start, frame.body, frame.size, frame.is_command = 0, PyBytes_AS_STRING(message), len(message), False
-        buffer_init(&out, storage, STACK_BYTES)
+        buffer_init(&out, storage, ANSWER_STACK_BYTES)
         try:
             if not self.answer(&frame, &out):
                 return None

@@ -18,10 +18,8 @@ from .answering cimport Answering
 from .sending cimport Sender
 from phantomdb.protocol._ext.zmtp cimport Frame, Frames, begin_message, end_message
 
-from . import sending
-
 cdef enum:
-    STACK_BYTES = 4096
+    RELAY_STACK_BYTES = 4096
     UNANSWERED_BYTES_MAX = 1 << 20
     # In PROGRESS without an image, after its kind: a count of bytes, the image's size, what is reached, the answer.
     SIZE_AT = 9
@@ -29,7 +27,7 @@ cdef enum:
 
 DATA, PROGRESS = b"d", b"p"
 cdef bytes DATA_KIND = DATA
-cdef Py_ssize_t STREAMED_BYTES = sending.STREAMED_BYTES
+cdef Py_ssize_t _STREAMED_BYTES = STREAMED_BYTES
 
 
 cdef inline bint is_data(bytes body) noexcept:
@@ -42,15 +40,15 @@ cdef class Framing:
     cdef public object channel
 
     def __init__(self):
-        self.received = Frames(sending.STRANGER_BYTES_MAX)
+        self.received = Frames(STRANGER_BYTES_MAX)
 
     cpdef bytes framed(self, bytes head, bytes rest=b""):
-        cdef char storage[STACK_BYTES]
+        cdef char storage[RELAY_STACK_BYTES]
         cdef Buffer out
         cdef size_t body_start
         if self.channel is not None:
             return self.channel.sealed(head + rest)
-        buffer_init(&out, storage, STACK_BYTES)
+        buffer_init(&out, storage, RELAY_STACK_BYTES)
         try:
             body_start = begin_message(&out)
             checked(buffer_append(&out, head, len(head)))
@@ -125,7 +123,7 @@ cdef class LinkEnd(Sender):
                 self.reached = 0
             if self.client is None or (answer := self.answer_in(body)) is None:
                 self._take_frame(body)
-            elif self.client.send(answer) > STREAMED_BYTES:
+            elif self.client.send(answer) > _STREAMED_BYTES:
                 self.pause(True)
 
     cdef bytes answer_in(self, bytes body):

@@ -1,13 +1,7 @@
 """Gathers the facts of a part of a plan from those of its parts, and keeps them with it. query/plans/facts.py has the
 rules for what each class adds."""
 cimport cython
-from cpython.object cimport PyObject, PyObject_GenericSetAttr, PyObject_TypeCheck, PyTypeObject
-
-from phantomdb.query.plans.plan import Call, Column, Literal, Node, Part
-
-cdef extern from "Python.h":
-    int Py_EnterRecursiveCall(const char *where) except *        # which number says that it has raised is not defined
-    void Py_LeaveRecursiveCall()
+from cpython.object cimport PyObject, PyObject_GenericSetAttr
 
 cdef extern from "structmember.h":
     ctypedef struct PyMemberDef:
@@ -20,16 +14,10 @@ cdef enum:
     SHARED_SETS = 4096
     SHARED_COLUMNS_MAX = 64
 
-cdef object _Part = Part, _Node = Node, _Call = Call, _Column = Column, _Literal = Literal
 cdef object _facts_slot = vars(_Part)["facts"]
 cdef Py_ssize_t _facts_offset = (<PyMemberDescrObject *> <PyObject *> _facts_slot).d_member.offset
 cdef dict _shared = {}
 cdef frozenset _NONE = frozenset()
-
-
-cdef inline bint is_a(part, cls) noexcept:
-    """isinstance(), which would ask the metaclass of structs."""
-    return PyObject_TypeCheck(part, <PyTypeObject *> cls)
 
 
 cdef inline PyObject *kept(part) noexcept:

@@ -20,7 +20,6 @@ from ..support.call_checks import check_call
 from ..rows.change_counts cimport ChangeCount, ChangeCounts
 from ..result.fields cimport ResultFields, TextRuns, are_plain, new_result
 from ..values.row_expressions cimport ParameterTypes
-from ..rows.row_operators import as_they_are
 from ..rows.row_reader cimport is_current
 from ..rows.row_reader import STALE as _STALE
 from ..rows.rows_fields cimport RowsFields
@@ -31,7 +30,7 @@ from ..rows.writes import LoneChanges
 
 from importlib import import_module
 
-cdef object _stale = _STALE, _check_call = check_call, _as_they_are = as_they_are
+cdef object _stale = _STALE, _check_call = check_call
 
 # Two readings of the clock would be a noticeable part of a brief read, so the next ones are taken to last as long.
 cdef double BRIEF_S = 10e-6
@@ -370,7 +369,6 @@ cdef class ParameterOrder:
             return [parameters[key] for key in self.keys]
         except KeyError:
             return None
-
 
 cdef object run_prepared(prepared, SessionFields session, parameters):
     """Prepared.run(). It enters Python only if the direct run needs more than its parameters, or gives up."""

@@ -7,7 +7,7 @@ cimport cython
 from .row_operators cimport Execution, Operator, pick, pull, restore, start
 
 cdef enum:
-    MOST_ROWS = 1024
+    BATCH_ROWS_MAX = 1024
 
 
 @cython.final
@@ -40,7 +40,7 @@ cdef class FilterBatches(Operator):
             self.take_batch(execution)
 
     cdef int take_batch(self, Execution execution) except -1:
-        cdef Py_ssize_t count = max(1, min(self.remaining, <Py_ssize_t> MOST_ROWS))
+        cdef Py_ssize_t count = max(1, min(self.remaining, <Py_ssize_t> BATCH_ROWS_MAX))
         cdef list rows = []
         while len(rows) < count and pull(self.source, execution):
             rows.append(pick(execution.frame, self.positions))

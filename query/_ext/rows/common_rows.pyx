@@ -8,9 +8,6 @@ from .row_operators cimport Execution, Operator, as_key, fill, pick, pull, start
 from .spilling.keyed cimport KeyCounts
 from .spilling.spool cimport Spool, new_spool
 
-cdef enum:
-    CHECK_ROWS = 1024                # rows between two calls of Execution.check
-
 
 @cython.final
 cdef class CommonRows:

@@ -19,7 +19,7 @@ from .row_operators cimport Execution, Operator, fill, passes
 from .row_reader cimport RowReader, _Rows
 
 cdef enum:
-    STEPS_BEFORE_SEEK = 48           # a new scan costs about as much as stepping over this many entries
+    ENTRIES_BEFORE_SEEK = 48           # a new scan costs about as much as stepping over this many entries
     ROUTED_STEPS_BEFORE_SEEK = 4096  # ... where it asks other nodes
     QUICK_SEEKS = 4                  # that follow a seek without such steps
     FIRST_FETCH = 3                  # entries; most windows of a search have few, and each fetch is twice the last
@@ -28,7 +28,7 @@ cdef enum:
     FIRST_LISTS = 3                  # that an intersection begins with
     FIRST_ROWS = 4                   # that they may give, and
     FIRST_ENTRIES = 4096             # ... that they may read, before the other lists are opened
-    ROUTED_ROWS = 256                # that are fetched from other nodes at once
+    FETCHED_ROWS = 256                # that are fetched from other nodes at once
     FIRST_RANKED_ROWS = 32           # ... at first, if only the best are wanted
     CHECKED_ENTRIES = 8192           # between two calls of the check that cancels a statement
 
@@ -178,7 +178,7 @@ cdef class _Suffixes:
 
     cdef bint reach(self, const char *key, size_t size) except -1:
         """Goes forward to the first key that is not before `key`; False: there is none."""
-        cdef uint32_t steps = STEPS_BEFORE_SEEK if self.rows.scan.pages is None else ROUTED_STEPS_BEFORE_SEEK
+        cdef uint32_t steps = ENTRIES_BEFORE_SEEK if self.rows.scan.pages is None else ROUTED_STEPS_BEFORE_SEEK
         cdef Scan scan
         cdef int quick_seeks = self.quick_seeks if self.rows.scan.pages is None else 0
         self.quick_seeks, steps = 0, 0 if quick_seeks else steps
@@ -368,7 +368,7 @@ cdef class SearchRead(Operator):
 
 def _fetched(row_keys, bytes prefix, routing, snapshot):
     """The same row keys. The groups are asked for the rows of many at once."""
-    while batch := list(islice(row_keys, ROUTED_ROWS)):
+    while batch := list(islice(row_keys, FETCHED_ROWS)):
         routing.prefetch([prefix + row_key for row_key in batch], snapshot)
         yield from batch
 
@@ -445,4 +445,4 @@ def _fetched_best(ranked, bytes prefix, routing, snapshot):
     while batch := list(islice(ranked, count)):
         routing.prefetch([prefix + row_key for _, row_key in batch], snapshot)
         yield from batch
-        count = min(2 * count, <Py_ssize_t> ROUTED_ROWS)
+        count = min(2 * count, <Py_ssize_t> FETCHED_ROWS)

@@ -40,7 +40,7 @@ cdef enum:
     LIST_BYTES = 512                 # of the objects around a list, and
     PIECE_BYTES = 160                # ... around each of its pieces
 
-cdef bytes ROWS = bytes((ROWS_PREFIX,))
+cdef bytes ROWS_KEYSPACE = bytes((ROWS_PREFIX,))
 
 
 cdef class EntryBatch:
@@ -232,7 +232,7 @@ cdef bint has_own_writes(TransactionCore core, bytes start, bytes stop) except -
     cdef Cursor *own
     cdef size_t count, i
     cdef int status
-    start, stop = ROWS + start, ROWS + stop
+    start, stop = ROWS_KEYSPACE + start, ROWS_KEYSPACE + stop
     status = own_rows_cursor(core.writes, PyBytes_AS_STRING(start), PyBytes_GET_SIZE(start), PyBytes_AS_STRING(stop),
                              PyBytes_GET_SIZE(stop), 0, &own)
     if status == 0 and own != NULL:
@@ -247,7 +247,7 @@ cdef bint has_own_writes(TransactionCore core, bytes start, bytes stop) except -
     return False
 
 
-cdef bytes after(bytes prefix):
+cdef bytes after_area(bytes prefix):
     """The first key after all that begin with `prefix`. It begins with an id, which is not all FF."""
     cdef bytes head = prefix.rstrip(b"\xff") or b"\xfe"
     cdef Py_ssize_t last = len(head) - 1
@@ -257,7 +257,7 @@ cdef bytes after(bytes prefix):
 cdef _Packing packing_of(reader, uint64_t snapshot, bytes prefix, pack, _List old):
     cdef _Packing packing = _Packing.__new__(_Packing)
     packing.engine, packing.snapshot, packing.check = reader.engine, snapshot, reader.check
-    packing.prefix, packing.stop, packing.pack, packing.old = prefix, after(prefix), pack, old
+    packing.prefix, packing.stop, packing.pack, packing.old = prefix, after_area(prefix), pack, old
     return packing
 
 
@@ -301,8 +301,8 @@ def pieces_of(reader, bytes prefix not None, pack, bint is_validated=True):
     core.require_open()
     core.has_read = True
     if core.tracks_reads and is_validated:
-        TransactionKeySpace(core, ROWS_PREFIX).cover(prefix, after(prefix))
-    if write_set_count(core.writes) == 0 or not has_own_writes(core, prefix, after(prefix)):
+        TransactionKeySpace(core, ROWS_PREFIX).cover(prefix, after_area(prefix))
+    if write_set_count(core.writes) == 0 or not has_own_writes(core, prefix, after_area(prefix)):
         return packed.pieces
     packing = packing_of(reader, snapshot, prefix, pack, packed)
     packing.core = core

@@ -6,15 +6,15 @@ from .row_operators cimport RowProgram
 from phantomdb.core._ext.support.work_limit cimport is_inline
 
 from phantomdb.core._ext.support.giving_up import GiveUp as _GiveUp, WouldBlock as _WouldBlock
-from .row_operators import TooManyRows as _TooManyRows
-from .row_reader import STALE as _STALE
+from .row_operators import TooManyRows
+from .row_reader import STALE
 
 cdef enum:
     MOST_PASSED = 63                 # inline runs that are not tried after one has given up
 
 
 def _give_up():
-    raise _TooManyRows
+    raise TooManyRows
 
 
 cdef class PlanRun:
@@ -81,7 +81,7 @@ cdef class PreparedRun:
         cdef PlanRun plan = self._plan
         if self._confined is not None:
             if core is None and (core := self._present(version)) is None:
-                return _STALE
+                return STALE
             if (confined := self.for_run(core, parameters)) is not self:
                 return (<PreparedRun?> confined).result(core, parameters, rows, version, check, consume, most_cost)
         if is_inline():
@@ -99,7 +99,7 @@ cdef class PreparedRun:
             return None
         try:
             result = plan.run_within(plan.read_limit, core, parameters, rows, version, check, False, consume)
-        except _TooManyRows:
+        except TooManyRows:
             self._give_up()
             return None
         self._passed = 0
@@ -119,7 +119,7 @@ cdef class PreparedRun:
             raise _WouldBlock
         try:
             found = plan.run_within(rows_max, core, parameters, rows, version, _give_up, False, consume)
-        except (_TooManyRows, _GiveUp):
+        except (TooManyRows, _GiveUp):
             self.inline_to_pass = self.inline_passed = min(2 * self.inline_passed + 1, <int> MOST_PASSED)
             raise _WouldBlock from None
         self.inline_passed = 0

@@ -4,7 +4,7 @@ cimport cython
 from .row_operators cimport Execution, Operator, pick, pull, start
 
 cdef enum:
-    GROWTH = 4
+    ROUND_GROWTH = 4
 
 
 @cython.final
@@ -37,7 +37,7 @@ cdef class RankedRounds(Operator):
     cdef int next(self, Execution execution) except -1:
         while True:
             if self.left_count == 0:
-                self.start_round(execution, self.round_count * GROWTH)
+                self.start_round(execution, self.round_count * ROUND_GROWTH)
             if not pull(self.source, execution):
                 return 0
             self.left_count -= 1

@@ -31,12 +31,6 @@ cdef enum Fold:
     FOLD_CALL = 6                    # state = make(); state.add(*values) for each row; state.result()
     FOLD_KEEP = 7                    # likewise, and the state keeps the values
 
-cdef enum JoinMode:                  # row_operators.pyx has the same
-    MODE_INNER = 0
-    MODE_LEFT = 1
-    MODE_SEMI = 2
-    MODE_ANTI = 3
-
 
 cdef class Collector(Operator):
     """Buffers all its rows before it returns the first, each as a tuple of the values at the positions `saved`."""

@@ -29,11 +29,9 @@ from phantomdb.core._ext.support.status cimport checked
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from ..values.row_expressions cimport EvaluationContext, RowExpression
 from .row_reader cimport is_current, items_of
-from .row_reader import STALE as _STALE
 from .spilling.spool cimport Spool, new_spool
 from phantomdb.core._ext.support.work_limit cimport require_thread
 
-cdef object _stale = _STALE
 
 cdef enum:
     CHECK_ROWS = 1024                # rows between two calls of Execution.check

@@ -18,7 +18,7 @@ cdef enum:
     GROUP_ROWS = 16
     NUMBER_COLUMNS = 8
 
-cdef enum RowSource:                 # where a value of a row is taken from
+cdef enum ValueSource:                 # where a value of a row is taken from
     ROW_FROM_KEY = 0
     ROW_FROM_RECORD = 1
     ROW_FROM_ROW_KEY = 2             # the encoded primary key itself

@@ -28,7 +28,7 @@ from .row_reader cimport GROUP_ROWS, ROW_STACK_BYTES, ROWS_PREFIX, RowReader, _R
 from .spilling.holding cimport Holding, size_of
 
 cdef enum:
-    STACK_BYTES = 256
+    READ_STACK_BYTES = 256
     MILESTONE_ROWS = 1024
     CACHED_ROW_BYTES = 128           # of a row's place in the cache of a PointRead
     TRIED_STARTS = 64                # after so many starts a PointRead checks whether its cache pays off
@@ -135,12 +135,12 @@ cdef class UniqueRead(Operator):
         return passes(self.tests, execution.frame)
 
     cdef tuple read(self, Execution execution, tuple values):
-        cdef char key_storage[STACK_BYTES]
-        cdef char storage[STACK_BYTES]
+        cdef char key_storage[READ_STACK_BYTES]
+        cdef char storage[READ_STACK_BYTES]
         cdef bytes prefix = self.reader.prefix
         cdef Buffer key, entry
-        buffer_init(&key, key_storage, STACK_BYTES)
-        buffer_init(&entry, storage, STACK_BYTES)
+        buffer_init(&key, key_storage, READ_STACK_BYTES)
+        buffer_init(&entry, storage, READ_STACK_BYTES)
         try:
             checked(buffer_append(&key, PyBytes_AS_STRING(self.prefix), PyBytes_GET_SIZE(self.prefix)))
             self.index.append(values, self.index.count, &key)
@@ -488,11 +488,11 @@ cdef class RangeRead(Operator):
 
     cdef bytes edge(self, tuple values):
         """The prefix of the keys whose first values are these."""
-        cdef char storage[STACK_BYTES]
+        cdef char storage[READ_STACK_BYTES]
         cdef Buffer key
         if not values:
             return self.prefix
-        buffer_init(&key, storage, STACK_BYTES)
+        buffer_init(&key, storage, READ_STACK_BYTES)
         try:
             checked(buffer_append(&key, PyBytes_AS_STRING(self.prefix), PyBytes_GET_SIZE(self.prefix)))
             self.codec.append(values, <uint32_t> len(values), &key)

@@ -11,7 +11,7 @@ from .row_reader cimport ROWS_PREFIX, read_own
 from .writes cimport WrittenKeys, add, is_taken
 
 cdef enum:
-    STACK_BYTES = 512
+    ENTRY_STACK_BYTES = 512
     RADIX_ENTRIES_MIN = 256
 
 
@@ -91,7 +91,7 @@ cdef int delete_sorted(TransactionCore core, const Buffer *bytes, Buffer *entrie
 
 
 cdef bint put_sorted(TransactionCore core, const Buffer *bytes, Buffer *entries, bint is_unique) except -1:
-    cdef char storage[STACK_BYTES]
+    cdef char storage[ENTRY_STACK_BYTES]
     cdef size_t count = entries.size // sizeof(Entry), i
     cdef const char *p
     cdef Entry *entry = <Entry *> entries.data
@@ -100,7 +100,7 @@ cdef bint put_sorted(TransactionCore core, const Buffer *bytes, Buffer *entries,
     with nogil:
         sort_entries(bytes, entries)
     written.slots, written.size, written.count = NULL, 0, 0
-    buffer_init(&owner, storage, STACK_BYTES)
+    buffer_init(&owner, storage, ENTRY_STACK_BYTES)
     try:
         for i in range(count):
             p = entry[i].key + entry[i].key_size

@@ -14,8 +14,6 @@ from .spilling.spool cimport Spool, new_spool
 from bisect import bisect_left, bisect_right
 from itertools import chain, islice
 
-from ..values.row_expressions import same
-
 cdef enum:                           # the bounds of a frame; those with an offset are its sign
     FROM_FIRST = -2
     BEFORE = -1
@@ -28,7 +26,7 @@ cdef enum:                           # the fields of an item
 
 cdef dict BOUNDS = {"unbounded preceding": FROM_FIRST, "preceding": BEFORE, "current row": AT_ROW, "following": AFTER,
                     "unbounded following": TO_LAST}
-cdef object _same = same, MISSING = object()
+cdef object MISSING = object()
 
 
 def windowed(functions, Py_ssize_t sorted_count, rows, bint is_all):
@@ -42,14 +40,13 @@ def windowed(functions, Py_ssize_t sorted_count, rows, bint is_all):
         if sharing and not (function.follows_order and window.partition_count == before.partition_count):
             items, sharing = _computed(sharing, items), []
         if not (number < sorted_count or function.follows_order or (is_as_given and not window.keys)):
-            items, is_as_given = in_order(window, items, is_as_given), False
+            items, is_as_given = in_window_order(window, items, is_as_given), False
         sharing.append(window)
         known = known if is_all else min(known, window.known_count(rows))
         first += len(function.expressions)
     return islice(_computed(sharing, items) if sharing else items, known)
 
-
-cdef object in_order(_Window window, object items, bint is_as_given):
+cdef object in_window_order(_Window window, object items, bint is_as_given):
     """Peers keep the order of the input, whatever other functions have done to it."""
     cdef Sorter sorter = Sorter(window.directions + [(False, False)] * (not is_as_given), "window")
     cdef list keys = [None] * len(sorter.directions)

@@ -7,13 +7,11 @@ from cpython.pythread cimport PyThread_get_thread_ident
 from cpython.time cimport perf_counter, time
 
 from .statement_statistics cimport BackendFields, HistoryFields, StatementStatistics
-from phantomdb.core.support.traffic import unclaimed as _unclaimed
 
 cdef enum:
     KEPT_CHARACTERS = 4096
 
 TEXT_MAX = KEPT_CHARACTERS
-cdef dict unclaimed = _unclaimed
 
 
 cdef class Statement:

@@ -7,15 +7,13 @@ No Python code runs between finding a statement's statistics and changing them, 
 """
 cimport cython
 from cpython.pythread cimport PyThread_get_thread_ident
+from cpython.time cimport perf_counter
 from libc.math cimport INFINITY
 
 from phantomdb.core._ext.support.platform cimport coarse_unix_ms, monotonic_ns
 
-from time import perf_counter
-
+cdef dict unclaimed                  # a fast statement of a thread that is in it is noted in full
 from phantomdb.core.support.traffic import unclaimed
-
-cdef dict _unclaimed = unclaimed     # a fast statement of a thread that is in it is noted in full
 
 
 cdef double monotonic_s() noexcept:
@@ -88,7 +86,7 @@ cdef class BackendFields:
         """Counts a statement that has succeeded on a fast path. `scope`: the session's."""
         cdef StatementStatistics statistics
         if (self.history.trace is not None or duration_s >= self.history.slow_s
-                or (_unclaimed and <unsigned long> PyThread_get_thread_ident() in _unclaimed)):
+                or (unclaimed and <unsigned long> PyThread_get_thread_ident() in unclaimed)):
             self.note_in_full(session, language, text, perf_counter() - duration_s, duration_s, rows)
             return 0
         if scope is not self.scope or language is not self.fast_language:

@@ -42,12 +42,12 @@ def record_fields(str text not None):
 
 
 cpdef Py_ssize_t skip_blanks(str text, Py_ssize_t at) except -1:
-    while 0 <= at < len(text) and is_blank(text[at]):
+    while 0 <= at < len(text) and is_blank_letter(text[at]):
         at += 1
     return at
 
 
-cdef inline bint is_blank(Py_UCS4 letter) noexcept:
+cdef inline bint is_blank_letter(Py_UCS4 letter) noexcept:
     return letter in " \t\n\r\f\v"
 
 
@@ -71,7 +71,7 @@ def read_elements(str text not None, Py_ssize_t at, read, list items not None):
                 at += 1
                 start = at
             at += 1
-            if is_quoted or not is_blank(letter):
+            if is_quoted or not is_blank_letter(letter):
                 stop = at
         at = skip_blanks(text, at + is_quoted)
         if at >= end or text[at] not in ",}" or (stop == start and not is_quoted):
@@ -117,6 +117,6 @@ def write_elements(write, bint may_quote, items):
 cdef bint must_quote(str text) except -1:
     cdef Py_UCS4 letter
     for letter in text:
-        if letter in '{},"\\' or is_blank(letter):
+        if letter in '{},"\\' or is_blank_letter(letter):
             return True
     return not text or (len(text) == 4 and text.isascii() and text.lower() == "null")

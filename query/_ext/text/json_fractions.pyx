@@ -35,7 +35,7 @@ cdef int _power_append(Buffer *out, long long power) noexcept nogil:
     return buffer_append(out, &text[start], sizeof(text) - start)
 
 
-cdef const char *_number(const char *at, const char *end, Buffer *out) noexcept nogil:
+cdef const char *_fraction(const char *at, const char *end, Buffer *out) noexcept nogil:
     """Appends the number if it is a long fraction. Returns its end; NULL: out of memory."""
     cdef const char *first           # of the significant digits
     cdef const char *last
@@ -98,7 +98,7 @@ def long_fractions(const unsigned char[::1] text not None):
             elif not _is_digit(at[0]):
                 at += 1
             else:
-                at = _number(at, end, &out)
+                at = _fraction(at, end, &out)
                 if at == NULL:
                     raise MemoryError
         return (<char *> out.data)[:out.size] if out.size else b""

@@ -15,7 +15,6 @@ from phantomdb.core._ext.codec.scalars cimport (VALUE_ARRAY, VALUE_BOOL, VALUE_D
 
 cdef enum:
     UNUSUAL = -1
-    WHOLE_DIGITS_MAX = 18            # that 64 bits always hold
     FRACTION_DIGITS_MAX = 40
     MEMBERS_MAX = 500                # of an object, since each key is compared with all before it
 

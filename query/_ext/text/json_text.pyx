@@ -43,14 +43,14 @@ cdef inline bint is_blank(char character) noexcept nogil:
     return character == b' ' or character == b'\n' or character == b'\t' or character == b'\r'
 
 
-cdef char begin(Scan *scan, str text) except? -1:
+cdef char begin(JsonScan *scan, str text) except? -1:
     """Returns the first character of the value."""
     cdef Py_ssize_t size
     cdef const char *data = PyUnicode_AsUTF8AndSize(text, &size)
     return scan_open(scan, data, size)
 
 
-cdef char scan_open(Scan *scan, const char *text, Py_ssize_t size) noexcept nogil:
+cdef char scan_open(JsonScan *scan, const char *text, Py_ssize_t size) noexcept nogil:
     scan.at, scan.end = text, text + size
     while scan.at < scan.end and is_blank(scan.at[0]):
         scan.at += 1
@@ -60,7 +60,7 @@ cdef char scan_open(Scan *scan, const char *text, Py_ssize_t size) noexcept nogi
     return (scan.at - 1)[0]
 
 
-cdef bint next_part(Scan *scan) noexcept nogil:
+cdef bint next_part(JsonScan *scan) noexcept nogil:
     cdef const char *at = scan.at
     cdef Py_ssize_t depth = 0
     while at < scan.end and is_blank(at[0]):
@@ -91,7 +91,7 @@ cdef bint next_part(Scan *scan) noexcept nogil:
 
 def parts(str text not None):
     """The texts of an array's elements, or of an object's keys and values in turns. A scalar has none."""
-    cdef Scan scan
+    cdef JsonScan scan
     cdef list found = []
     cdef char first = begin(&scan, text)
     if first == b'[' or first == b'{':
@@ -102,7 +102,7 @@ def parts(str text not None):
 
 def member(str text not None, str key not None):
     """The text of the last value that an object has for the key. None: it has no such key, or is no object."""
-    cdef Scan scan
+    cdef JsonScan scan
     cdef Py_ssize_t key_size, size = 0
     cdef const char *wanted = PyUnicode_AsUTF8AndSize(key, &key_size)
     cdef const char *found = NULL
@@ -121,7 +121,7 @@ def member(str text not None, str key not None):
 
 cdef object document_of(const char *start, Py_ssize_t size, object number, object marked):
     """`start`, `size`: a part, which has no blanks around it."""
-    cdef Scan scan
+    cdef JsonScan scan
     cdef Py_ssize_t at
     cdef long long whole = 0
     if start[0] == b'"' and size > 1:
@@ -144,7 +144,7 @@ cdef object document_of(const char *start, Py_ssize_t size, object number, objec
     return whole
 
 
-cdef object container_of(Scan *scan, bint is_object, object number, object marked):
+cdef object container_of(JsonScan *scan, bint is_object, object number, object marked):
     cdef dict fields
     cdef list items
     Py_EnterRecursiveCall(" while reading JSON")
@@ -167,7 +167,7 @@ cdef object container_of(Scan *scan, bint is_object, object number, object marke
 def read(str text not None, number, marked):
     """The document that the text means. `number` reads a number that is negative, long or not whole; `marked` reads a
     scalar with its marks and encoding. Raises RecursionError."""
-    cdef Scan scan
+    cdef JsonScan scan
     cdef Py_ssize_t size
     scan.at = PyUnicode_AsUTF8AndSize(text, &size)
     scan.end = scan.at + size

@@ -199,7 +199,7 @@ cdef int compare_decimals(int a_kind, const char *a, size_t a_size, int b_kind, 
     return status
 
 
-cdef inline bint is_infinite(int kind, const char *p, size_t size) noexcept nogil:
+cdef inline bint is_infinite_number(int kind, const char *p, size_t size) noexcept nogil:
     return kind == VALUE_FLOAT or (size == 1 and (<uint8_t> p[0] == DECIMAL_INFINITY
                                                   or <uint8_t> p[0] == DECIMAL_MINUS_INFINITY))
 
@@ -207,7 +207,7 @@ cdef inline bint is_infinite(int kind, const char *p, size_t size) noexcept nogi
 cdef int infinite_order(int a_kind, const char *a, size_t a_size, int b_kind, const char *b, size_t b_size, double sign,
                         int *order) noexcept nogil:
     """Orders two numbers that round to the same infinity. Returns 1 if both are finite."""
-    cdef bint a_is = is_infinite(a_kind, a, a_size), b_is = is_infinite(b_kind, b, b_size)
+    cdef bint a_is = is_infinite_number(a_kind, a, a_size), b_is = is_infinite_number(b_kind, b, b_size)
     if not a_is and not b_is:
         return 1
     order[0] = a_is - b_is if sign > 0 else b_is - a_is

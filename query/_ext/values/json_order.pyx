@@ -5,7 +5,6 @@
 
 The members of an object are sorted by the length of their names first.
 """
-from decimal import Decimal
 
 cimport cython
 from libc.stddef cimport size_t
@@ -30,7 +29,6 @@ cdef enum:
     ORDER_OBJECT = 5
     ORDER_OTHER = 6
 
-cdef object _Decimal = Decimal
 cdef KeyCodec _numbers = KeyCodec([(VALUE_DECIMAL, False, False)])
 
 

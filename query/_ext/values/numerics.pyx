@@ -47,7 +47,7 @@ cdef enum Rounding:
 GROUP, SIGNIFICANT_DIGITS, SCALE_MAX = GROUP_DIGITS, LEAST_DIGITS, MOST_SCALE
 DIGITS_BEFORE_POINT_MAX, DIGITS_AFTER_POINT_MAX = BEFORE_POINT, AFTER_POINT
 
-cdef object _Decimal = decimal.Decimal, ONE = decimal.Decimal(1)
+cdef object ONE = decimal.Decimal(1)
 cdef tuple ROUNDINGS = (decimal.ROUND_HALF_UP, decimal.ROUND_DOWN, decimal.ROUND_CEILING, decimal.ROUND_FLOOR)
 cdef dict INTEGER_NAMES = {16: "smallint", 32: "integer", 64: "bigint"}
 # EXACT and WITH_NAN of query/values/numbers.py.
@@ -342,22 +342,17 @@ cdef NumericKernel kernel_of(Body body, int option=0):
     kernel.body, kernel.option = body, option
     return kernel
 
-
 cdef object add(NumericKernel kernel, Numeric a, Numeric b):
     return in_range(sum_of(a, b))
-
 
 cdef object subtract(NumericKernel kernel, Numeric a, Numeric b):
     return in_range(sum_of(a, b, True))
 
-
 cdef object multiply(NumericKernel kernel, Numeric a, Numeric b):
     return in_range(product_of(a, b))
 
-
 cdef object divide(NumericKernel kernel, Numeric a, Numeric b):
     return quotient_of(a, b)
-
 
 cdef object whole_quotient(NumericKernel kernel, Numeric a, Numeric b):
     cdef int128 first, second
@@ -368,7 +363,6 @@ cdef object whole_quotient(NumericKernel kernel, Numeric a, Numeric b):
         return quotient_of(a, b)
     return in_range(wide(exact.divide_int(a.decimal(), b.decimal())))
 
-
 cdef object remainder(NumericKernel kernel, Numeric a, Numeric b):
     cdef int128 first, second
     require_divisor(a, b)
@@ -377,18 +371,14 @@ cdef object remainder(NumericKernel kernel, Numeric a, Numeric b):
     cdef Numeric rest = wide(with_nan.remainder(a.decimal(), b.decimal()))
     return rounded(rest, max(scale_in(a), scale_in(b)), HALF_AWAY) if is_finite(b) else rest
 
-
 cdef object negate(NumericKernel kernel, Numeric a, Numeric unused):
     return wide(numeric_in_range(exact.minus(a.made))) if a.is_wide else narrow(-a.digits, a.scale)
-
 
 cdef object absolute(NumericKernel kernel, Numeric a, Numeric unused):
     return wide(a.made.copy_abs()) if a.is_wide else narrow(magnitude(a.digits), a.scale)
 
-
 cdef object sign(NumericKernel kernel, Numeric a, Numeric unused):
     return numeric_of(with_nan.compare(a.made, 0)) if a.is_wide else narrow((a.digits > 0) - (a.digits < 0), 0)
-
 
 cdef object to_places(NumericKernel kernel, Numeric a, Numeric places):
     cdef long long count
@@ -398,10 +388,8 @@ cdef object to_places(NumericKernel kernel, Numeric a, Numeric places):
     count = max(-BEFORE_POINT - 1, min(count, <long long> AFTER_POINT))          # more change nothing
     return in_range(rounded(a, count, <Rounding> kernel.option))
 
-
 cdef object unchanged(NumericKernel kernel, Numeric a, Numeric unused):
     return a
-
 
 cdef object fitted(NumericKernel kernel, Numeric a, Numeric unused):
     cdef bint is_too_large
@@ -421,7 +409,6 @@ cdef object fitted(NumericKernel kernel, Numeric a, Numeric unused):
             f"numeric field overflow: {kernel.target} holds no value of 10^{whole_digits} and above")
     return a
 
-
 cdef object integer(NumericKernel kernel, Numeric a, Numeric unused):
     if not is_finite(a):
         raise FeatureNotSupported(
@@ -434,7 +421,6 @@ cdef object integer(NumericKernel kernel, Numeric a, Numeric unused):
             return int_in_range(<long long> a.digits, kernel.option)
     raise NumericValueOutOfRange(f"{INTEGER_NAMES[kernel.option]} out of range")
 
-
 cdef object double_precision(NumericKernel kernel, Numeric a, Numeric unused):
     if not a.is_wide and bits_of(a.digits) <= FLOAT_BITS and a.scale <= 22:      # both are exact, so it is rounded once
         return <double> a.digits / <double> POWERS[a.scale]
@@ -442,7 +428,6 @@ cdef object double_precision(NumericKernel kernel, Numeric a, Numeric unused):
     if (isinf(result) and is_finite(a)) or (result == 0 and not is_zero(a)):
         raise NumericValueOutOfRange(f'"{a.made}" is out of range for type double precision')
     return result
-
 
 cdef object as_text(NumericKernel kernel, Numeric a, Numeric unused):
     cdef char text[NARROW_DIGITS + 8]

@@ -8,6 +8,7 @@ NULL is None. AND, OR and the tests use three-valued logic, and evaluate only wh
 """
 cimport cython
 from cpython.list cimport PyList_GET_ITEM, PyList_GET_SIZE
+from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.object cimport (PyObject, Py_EQ, Py_GE, Py_GT, Py_LE, Py_LT, Py_NE, PyObject_RichCompare,
                              PyObject_RichCompareBool)
 from cpython.ref cimport Py_INCREF
@@ -20,9 +21,6 @@ from phantomdb.core._ext.support.work_limit cimport admitted
 
 from decimal import Decimal
 from functools import partial
-
-cdef extern from "Python.h":
-    long long PyLong_AsLongLongAndOverflow(object value, int *overflow) except? -1
 
 cdef extern from *:
     bint add_overflows "__builtin_add_overflow"(long long a, long long b, long long *result) noexcept

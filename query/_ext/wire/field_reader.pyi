@@ -9,24 +9,24 @@ _Function: TypeAlias = Callable[[Any], object]
 _Buffers: TypeAlias = tuple[bytes, bytes, bytes]  # of an Arrow column of texts or bytes: validity, offsets, data
 
 # The functions of these codes take bytes.
-CALL: int
-UTF8: int
-BINARY_INTEGER: int
-BINARY_FLOAT: int
-BINARY_BOOLEAN: int
-BINARY_DATE: int
-BINARY_TIMESTAMP: int
-BINARY_NUMERIC: int
-BINARY_UUID: int
-BINARY_BYTES: int
-BINARY_JSONB: int
-BINARY_ARRAY: int
+READ_CALL: int
+READ_UTF8: int
+READ_BINARY_INTEGER: int
+READ_BINARY_FLOAT: int
+READ_BINARY_BOOLEAN: int
+READ_BINARY_DATE: int
+READ_BINARY_TIMESTAMP: int
+READ_BINARY_NUMERIC: int
+READ_BINARY_UUID: int
+READ_BINARY_BYTES: int
+READ_BINARY_JSONB: int
+READ_BINARY_ARRAY: int
 # Those of these take a text, which has been sent in UTF-8.
-INTEGER: int
-NUMERIC: int
-JSONB: int
-ARRAY: int
-PARSED: int
+READ_INTEGER: int
+READ_NUMERIC: int
+READ_JSONB: int
+READ_ARRAY: int
+READ_PARSED: int
 
 class FieldReader:
     """How values of a Kind are read. `size`: the bytes of an integer or float; the scale of a numeric, or -1; the oid

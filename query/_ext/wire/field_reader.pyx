@@ -25,25 +25,38 @@ from phantomdb.query.errors import BadFileFormat, CharacterNotInRepertoire, Inva
 from phantomdb.query.support.encodings import decoded
 
 cdef enum:
-    BY_FUNCTION, AS_UTF8, AS_INTEGER, AS_FLOAT, AS_BYTE, AS_DAYS, AS_MICROSECONDS, AS_GROUPS, AS_UUID_BYTES, AS_BYTES
-    AS_JSONB, AS_ARRAY
-    AS_DIGITS, AS_NUMERIC, AS_JSON, AS_LIST, BY_FUNCTION_OF_UTF8
+    FROM_FUNCTION, FROM_UTF8, FROM_INTEGER, FROM_FLOAT, FROM_BYTE, FROM_DAYS, FROM_MICROSECONDS, FROM_GROUPS
+    FROM_UUID_BYTES, FROM_BYTES, FROM_JSONB, FROM_ARRAY
+    FROM_DIGITS, FROM_NUMERIC, FROM_JSON, FROM_LIST, FROM_FUNCTION_OF_UTF8
 
 cdef enum:
     SAFE_DIGITS = 18                 # cannot overflow
     NUMERIC_GROUPS = 10              # of four digits, on each side of the point, that a code takes
-    STACK_BYTES = 256
+    VALUE_STACK_BYTES = 256
     COLUMN_BYTES_MAX = 0x7fffffff    # Arrow counts in 32 bits
 
-CALL, UTF8, BINARY_INTEGER, BINARY_FLOAT, BINARY_BOOLEAN = BY_FUNCTION, AS_UTF8, AS_INTEGER, AS_FLOAT, AS_BYTE
-BINARY_DATE, BINARY_TIMESTAMP, BINARY_NUMERIC, BINARY_UUID = AS_DAYS, AS_MICROSECONDS, AS_GROUPS, AS_UUID_BYTES
-BINARY_BYTES, BINARY_JSONB, BINARY_ARRAY = AS_BYTES, AS_JSONB, AS_ARRAY
-INTEGER, NUMERIC, JSONB, ARRAY, PARSED = AS_DIGITS, AS_NUMERIC, AS_JSON, AS_LIST, BY_FUNCTION_OF_UTF8
+READ_CALL = FROM_FUNCTION
+READ_UTF8 = FROM_UTF8
+READ_BINARY_INTEGER = FROM_INTEGER
+READ_BINARY_FLOAT = FROM_FLOAT
+READ_BINARY_BOOLEAN = FROM_BYTE
+READ_BINARY_DATE = FROM_DAYS
+READ_BINARY_TIMESTAMP = FROM_MICROSECONDS
+READ_BINARY_NUMERIC = FROM_GROUPS
+READ_BINARY_UUID = FROM_UUID_BYTES
+READ_BINARY_BYTES = FROM_BYTES
+READ_BINARY_JSONB = FROM_JSONB
+READ_BINARY_ARRAY = FROM_ARRAY
+READ_INTEGER = FROM_DIGITS
+READ_NUMERIC = FROM_NUMERIC
+READ_JSONB = FROM_JSON
+READ_ARRAY = FROM_LIST
+READ_PARSED = FROM_FUNCTION_OF_UTF8
 
 
 # -------------------------------------------------------------------- values
 
-cdef inline bint put_integer(Buffer *out, int64_t number) except -1:
+cdef inline bint append_integer(Buffer *out, int64_t number) except -1:
     checked(int_append(out, number))
     return True
 
@@ -63,10 +76,10 @@ cdef bint put_digits(Buffer *out, const char *text, Py_ssize_t size, int width) 
             return False
         number = 10 * number + (text[at] - c'0')
     number = -number if first else number
-    return fits(number, width) and put_integer(out, number)
+    return fits(number, width) and append_integer(out, number)
 
 
-cdef bint put_float(Buffer *out, int64_t bits, Py_ssize_t size) except -1:
+cdef bint append_float(Buffer *out, int64_t bits, Py_ssize_t size) except -1:
     cdef int32_t few_bits = <int32_t> bits
     cdef double wide
     cdef float narrow
@@ -79,14 +92,14 @@ cdef bint put_float(Buffer *out, int64_t bits, Py_ssize_t size) except -1:
 cdef inline bint put_moment(Buffer *out, int64_t number, int64_t day) except -1:
     """`day`: in the units of the number."""
     return ((MIN_DAYS - EPOCH_DAYS) * day <= number < (MAX_DAYS + 1 - EPOCH_DAYS) * day
-            and put_integer(out, number + EPOCH_DAYS * day))
+            and append_integer(out, number + EPOCH_DAYS * day))
 
 
 @cython.final
 cdef class FieldReader:
     def __init__(self, int code, int kind, function, long long size=0, long long limit=-1, FieldReader element=None):
-        if (code in (AS_ARRAY, AS_LIST) and element is None) or (
-                code in (AS_DIGITS, AS_INTEGER, AS_FLOAT) and not 0 < size <= 8):
+        if (code in (FROM_ARRAY, FROM_LIST) and element is None) or (
+                code in (FROM_DIGITS, FROM_INTEGER, FROM_FLOAT) and not 0 < size <= 8):
             raise ValueError("the code needs an element or a size")
         self.code, self.kind, self.function = code, kind, function
         self.size, self.limit, self.element = size, limit, element
@@ -110,11 +123,11 @@ cdef class FieldReader:
         return column.buffers()
 
     cdef object value(self, const char *data, Py_ssize_t size):
-        cdef char storage[STACK_BYTES]
+        cdef char storage[VALUE_STACK_BYTES]
         cdef Buffer stored
-        if self.code == AS_UTF8 and self.is_text(data, size):
+        if self.code == FROM_UTF8 and self.is_text(data, size):
             return PyUnicode_DecodeUTF8(data, size, NULL)
-        buffer_init(&stored, storage, STACK_BYTES)
+        buffer_init(&stored, storage, VALUE_STACK_BYTES)
         try:
             if self.put(data, size, &stored):
                 return value_to_python(self.kind, stored.data, stored.size)
@@ -128,27 +141,27 @@ cdef class FieldReader:
     cdef bint put(self, const char *data, Py_ssize_t size, Buffer *out) except -1:
         """Appends the value as a record holds it. False: the function must read it, and `out` may have a part."""
         cdef int code = self.code
-        if code == AS_UTF8:
+        if code == FROM_UTF8:
             return self.is_text(data, size) and put_bytes(out, data, size)
-        if code == AS_DIGITS:
+        if code == FROM_DIGITS:
             return put_digits(out, data, size, <int> self.size)
-        if code == AS_INTEGER:
-            return size == self.size and put_integer(out, load(data, <int> size))
-        if code == AS_FLOAT:
-            return size == self.size and put_float(out, load(data, <int> size), size)
-        if code == AS_BYTE:
-            return size == 1 and put_integer(out, data[0] != 0)
-        if code == AS_DAYS:
+        if code == FROM_INTEGER:
+            return size == self.size and append_integer(out, load(data, <int> size))
+        if code == FROM_FLOAT:
+            return size == self.size and append_float(out, load(data, <int> size), size)
+        if code == FROM_BYTE:
+            return size == 1 and append_integer(out, data[0] != 0)
+        if code == FROM_DAYS:
             return size == 4 and put_moment(out, load(data, 4), 1)
-        if code == AS_MICROSECONDS:
+        if code == FROM_MICROSECONDS:
             return size == 8 and put_moment(out, load(data, 8), DAY_MICROSECONDS)
-        if code == AS_UUID_BYTES or code == AS_BYTES:
-            return (code == AS_BYTES or size == UUID_BYTES) and put_bytes(out, data, size)
-        if code == AS_GROUPS:
+        if code == FROM_UUID_BYTES or code == FROM_BYTES:
+            return (code == FROM_BYTES or size == UUID_BYTES) and put_bytes(out, data, size)
+        if code == FROM_GROUPS:
             return self.put_groups(data, size, out)
-        if code == AS_NUMERIC:
+        if code == FROM_NUMERIC:
             return self.put_numeric(data, size, out)
-        return code != BY_FUNCTION and code != BY_FUNCTION_OF_UTF8 and size > 1 and self.put_container(data, size, out)
+        return code not in (FROM_FUNCTION, FROM_FUNCTION_OF_UTF8) and size > 1 and self.put_container(data, size, out)
 
     cdef bint put_numeric(self, const char *text, Py_ssize_t size, Buffer *out) except -1:
         """Takes digits with a point that need no rounding, but no negative zero."""
@@ -195,18 +208,18 @@ cdef class FieldReader:
 
     cdef bint put_container(self, const char *data, Py_ssize_t size, Buffer *out) except -1:
         """A document or an array, of at least two bytes."""
-        cdef char storage[STACK_BYTES]
+        cdef char storage[VALUE_STACK_BYTES]
         cdef Buffer ends
         cdef size_t start = out.size
-        cdef Py_ssize_t head = self.code == AS_JSONB         # its version
-        buffer_init(&ends, storage, STACK_BYTES)
+        cdef Py_ssize_t head = self.code == FROM_JSONB         # its version
+        buffer_init(&ends, storage, VALUE_STACK_BYTES)
         try:
-            if self.code == AS_JSON or self.code == AS_JSONB:
+            if self.code == FROM_JSON or self.code == FROM_JSONB:
                 return ((not head or data[0] == 1) and is_utf8(data, size)
                         and text_to_document(data + head, size - head, out, &ends) >= 0)
-            if self.code == AS_LIST and not self.put_list(data, data + size - 1, out, &ends):
+            if self.code == FROM_LIST and not self.put_list(data, data + size - 1, out, &ends):
                 return False
-            if self.code == AS_ARRAY and not self.put_array(data, data + size, out, &ends):
+            if self.code == FROM_ARRAY and not self.put_array(data, data + size, out, &ends):
                 return False
             checked(container_finish(out, start, VALUE_ARRAY, &ends, 0))
             return True
@@ -261,7 +274,7 @@ cdef class FieldReader:
 
 
 cdef object by_function(FieldReader field, const char *data, Py_ssize_t size):
-    if field.code < AS_DIGITS:
+    if field.code < FROM_DIGITS:
         return field.function(data[:size])
     if memchr(data, 0, size) == NULL and is_utf8(data, size):
         return field.function(PyUnicode_DecodeUTF8(data, size, NULL))

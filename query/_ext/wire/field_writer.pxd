@@ -2,7 +2,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from ..rows.arrow.writer cimport ArrowColumn
+from ..rows.arrow.writer cimport ArrowInput
 
 @cython.final
 cdef class FieldWriter:
@@ -23,5 +23,5 @@ cdef class RowWriter:
     cdef inline object own_zone(self)
     cdef int put(self, bytearray out, FieldWriter field, object value) except -1
     cdef bint put_object(self, bytearray out, FieldWriter field, object value) except -1
-    cdef int put_arrow(self, bytearray out, FieldWriter field, ArrowColumn column, int64_t row) except -1
+    cdef int put_arrow(self, bytearray out, FieldWriter field, ArrowInput column, int64_t row) except -1
     cdef bint put_stored(self, bytearray out, FieldWriter field, const char *data, size_t size) except -1

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable
 from datetime import tzinfo
 from typing import Any
 
-from phantomdb.query._ext.rows.arrow.writer import ArrowColumn
+from phantomdb.query._ext.rows.arrow.writer import ArrowInput
 from phantomdb.query.loading.formats import FileFormat
 
 # The functions of these codes give bytes.
@@ -46,7 +46,7 @@ class FieldWriter:
 class Columns:
     """Rows, given by their columns. Those of Arrow are written without a Python object for each value."""
 
-    def __init__(self, columns: Iterable[ArrowColumn | list[object]], count: int) -> None: ...
+    def __init__(self, columns: Iterable[ArrowInput | list[object]], count: int) -> None: ...
     def __len__(self) -> int: ...
     def __getitem__(self, row: int) -> tuple[object, ...]: ...
 

@@ -19,7 +19,7 @@ from libc.math cimport fabs, llround
 from libc.stdint cimport int32_t, int64_t, uint8_t
 from libc.string cimport memchr, memcmp, memcpy, strlen
 
-from ..rows.arrow.writer cimport ArrowColumn
+from ..rows.arrow.writer cimport ArrowInput
 from phantomdb.core._ext.support.status cimport checked
 from ..text.json_text cimport put_stored_document
 from phantomdb.core._ext.codec.objects cimport scalar_append
@@ -377,8 +377,8 @@ cdef class RowWriter:
             at, field, item = PyByteArray_GET_SIZE(out), <FieldWriter> self.fields[column], items[column]
             if not are_columns:
                 self.put(out, field, item)
-            elif type(item) is ArrowColumn:
-                self.put_arrow(out, field, <ArrowColumn> item, number)
+            elif type(item) is ArrowInput:
+                self.put_arrow(out, field, <ArrowInput> item, number)
             else:
                 self.put(out, field, item[<object> number])
             if PyByteArray_GET_SIZE(out) - start > ROW_BYTES_MAX - 4:
@@ -457,7 +457,7 @@ cdef class RowWriter:
 
     # ---- Arrow's values
 
-    cdef int put_arrow(self, bytearray out, FieldWriter field, ArrowColumn column, int64_t row) except -1:
+    cdef int put_arrow(self, bytearray out, FieldWriter field, ArrowInput column, int64_t row) except -1:
         cdef ValueBytes value
         cdef int64_t first, stop, index
         cdef Py_ssize_t start

@@ -348,7 +348,7 @@ _register(
     ("||", "jsonb_concat"),
     (JSON, JSON),
     JSON,
-    kernels.concatenate,
+    kernels.concatenate_documents,
     None,
     "two objects merged, two arrays joined",
     is_linear=True,

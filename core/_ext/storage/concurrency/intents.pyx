@@ -9,6 +9,7 @@ from libc.string cimport memcmp
 
 from ..batch cimport Operation, operation_get
 from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
+from ..shards cimport AREA_BYTES
 from ..cursors.cursor cimport compare_keys
 from ..hashing cimport key_hash
 from ..interpreter cimport PyThreadState, release_gil, restore_gil
@@ -23,7 +24,6 @@ from ...support.status cimport CONFLICT, INVALID, NO_OFFSET, error_detail, fail
 cdef size_t NO_LIMIT = <size_t> 1 << 40  # intents stem from reads and writes, which have their own limits
 
 cdef enum:
-    AREA_BYTES = 5                   # the prefix that all keys of one table or index share: keyspace and id
     MEMTABLE_PARTS = 4               # the keys of a set take up to one part in so many of a memtable's size
 
 

@@ -25,20 +25,20 @@ from libc.string cimport memcmp, memcpy, memset
 
 from ...support.budget cimport counted_free, counted_realloc
 from ..census cimport READ_SET, count_birth, count_death
+from ..shards cimport AREA_BYTES
 from ..cursors.cursor cimport compare_keys
 from ..hashing cimport key_hash, prefix_of_hash
 from ..owned_bytes cimport OwnedBytes, key_after, owned_set
 from ...support.status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
 
 cdef enum:
-    AREA_BYTES = 5                   # the prefix that all keys of one table or index share: keyspace and id
     MAX_AREAS = 64
     JOINED_KEYS = 1024               # fewer keys are never joined into ranges
 
 cdef size_t KEY_BYTES_MAX = 1 << 30                     # sizes and capacities have 32 bits
 cdef size_t FIRST_TABLE_SIZE = 64
 cdef size_t FIRST_ARRAY_BYTES = 1024                    # so that a short transaction allocates each array once
-cdef size_t MAX_REUSED_BYTES = 65536                         # by read_set_clear
+cdef size_t REUSED_READ_BYTES = 65536                         # by read_set_clear
 
 
 cdef ReadSet *read_set_new(size_t limit_bytes, size_t limit_keys) noexcept nogil:
@@ -63,7 +63,7 @@ cdef void read_set_free(ReadSet *read_set) noexcept nogil:
 
 
 cdef bint read_set_clear(ReadSet *read_set) noexcept nogil:
-    if read_set.arena_capacity > MAX_REUSED_BYTES or read_set.table_size > FIRST_TABLE_SIZE:
+    if read_set.arena_capacity > REUSED_READ_BYTES or read_set.table_size > FIRST_TABLE_SIZE:
         return False
     if read_set.key_count:
         memset(read_set.table, 0, read_set.table_size * sizeof(uint32_t))
@@ -104,7 +104,7 @@ cdef void *_grown(void *array, size_t *capacity, size_t needed, size_t item_byte
     return array
 
 
-cdef int _fail_no_memory() noexcept nogil:
+cdef int _no_memory_for_reads() noexcept nogil:
     return fail(NO_MEMORY, NULL, NULL, <uint64_t> NO_OFFSET)
 
 
@@ -112,7 +112,7 @@ cdef int _fail_no_memory() noexcept nogil:
 cdef int _store(ReadSet *read_set, const char *data, size_t size, size_t capacity, uint64_t *offset) noexcept nogil:
     cdef void *arena = _grown(read_set.arena, &read_set.arena_capacity, read_set.arena_size + capacity, 1)
     if arena == NULL:
-        return _fail_no_memory()
+        return _no_memory_for_reads()
     read_set.arena = <char *> arena
     offset[0] = read_set.arena_size
     if size:
@@ -131,7 +131,7 @@ cdef int _grow_table(ReadSet *read_set) noexcept nogil:
         return OK
     table = <uint32_t *> calloc(size, sizeof(uint32_t))
     if table == NULL:
-        return _fail_no_memory()
+        return _no_memory_for_reads()
     for i in range(read_set.key_count):
         position = read_set.keys[i].hash_value & (size - 1)
         while table[position]:
@@ -257,7 +257,7 @@ cdef int read_set_flag_key(ReadSet *read_set, const char *key, size_t key_size, 
         return status
     keys = _grown(read_set.keys, &read_set.key_capacity, read_set.key_count + 1, sizeof(ReadKey))
     if keys == NULL:
-        return _fail_no_memory()
+        return _no_memory_for_reads()
     read_set.keys = <ReadKey *> keys
     added = &read_set.keys[read_set.key_count]
     status = _store(read_set, key, key_size, key_size, &added.offset)
@@ -277,7 +277,7 @@ cdef int read_set_filter(ReadSet *read_set, key_test keeps, void *context) noexc
     cdef const ReadKey *key
     cdef void *keys
     cdef size_t i
-    cdef int status = OK if kept != NULL else _fail_no_memory()
+    cdef int status = OK if kept != NULL else _no_memory_for_reads()
     for i in range(read_set.range_count):
         bounds = &read_set.ranges[i]
         status = status or _append_range(kept, read_set.arena + bounds.start_offset, bounds.start_size,
@@ -291,7 +291,7 @@ cdef int read_set_filter(ReadSet *read_set, key_test keeps, void *context) noexc
                                        key.flags)
     if status == OK:                 # room for as many again, since a caller may filter whenever the array is full
         keys = _grown(kept.keys, &kept.key_capacity, 2 * kept.key_count, sizeof(ReadKey))
-        status = OK if keys != NULL else _fail_no_memory()
+        status = OK if keys != NULL else _no_memory_for_reads()
     if status == OK:
         kept.keys, kept.spilled = <ReadKey *> keys, read_set.spilled
         kept.flags, kept.joined_flags = read_set.flags, read_set.joined_flags
@@ -396,7 +396,7 @@ cdef int _append_range(ReadSet *read_set, const char *start, size_t start_size, 
         return status
     ranges = _grown(read_set.ranges, &read_set.range_capacity, read_set.range_count + 1, sizeof(ReadRange))
     if ranges == NULL:
-        return _fail_no_memory()
+        return _no_memory_for_reads()
     read_set.ranges = <ReadRange *> ranges
     added.start_capacity = added.stop_capacity = 0
     added.start_offset = added.stop_offset = 0

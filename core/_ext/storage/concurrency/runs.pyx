@@ -48,7 +48,7 @@ def set_file_keys(uint64_t count):
     return before
 
 
-cdef int _fail_no_memory() noexcept nogil:
+cdef int _no_memory_for_runs() noexcept nogil:
     return fail(NO_MEMORY, "writes on disk", NULL, <uint64_t> NO_OFFSET)
 
 
@@ -81,7 +81,7 @@ cdef int _write_file(const RunFolder *folder, Cursor *source, int *moved, size_t
     cdef char *path = _new_path(folder)
     cdef int status
     if path == NULL:
-        return _fail_no_memory()
+        return _no_memory_for_runs()
     options.block_bytes, options.compress = RUN_BLOCK_BYTES, False
     status = sst_writer_open(folder.fs, path, &options, &writer)
     if status == OK:
@@ -118,7 +118,7 @@ cdef int runs_add(Runs *runs, const RunFolder *folder, Cursor *source, uint32_t 
             capacity = 2 * runs.capacity + 8
             grown = <Run *> realloc(runs.runs, capacity * sizeof(Run))
             if grown == NULL:
-                status = _fail_no_memory()
+                status = _no_memory_for_runs()
                 break
             runs.runs, runs.capacity = grown, capacity
         status = _write_file(folder, source, &moved, runs.count - before, &runs.runs[runs.count])
@@ -164,14 +164,14 @@ cdef int runs_cursor(const Runs *runs, Cursor *memory, Cursor **out) noexcept no
     if sources == NULL:
         if memory != NULL:
             memory.free(memory)
-        return _fail_no_memory()
+        return _no_memory_for_runs()
     if memory != NULL:
         sources[0], count = memory, 1
     for i in range(runs.count):
         sources[count + i] = own_table_cursor(runs.runs[runs.count - 1 - i].table, RUN_READAHEAD_BYTES)
     out[0] = merge_cursor(sources, count + runs.count)                   # it takes them over
     free(sources)
-    return OK if out[0] != NULL else _fail_no_memory()
+    return OK if out[0] != NULL else _no_memory_for_runs()
 
 
 # ---- fewer runs

@@ -27,7 +27,7 @@ cdef enum:
 cdef uint64_t _version_count = 0     # atomic
 
 
-cdef int _fail_no_memory() noexcept nogil:
+cdef int _no_memory_for_keys() noexcept nogil:
     return fail(NO_MEMORY, "intents", NULL, <uint64_t> NO_OFFSET)
 
 
@@ -55,7 +55,7 @@ cdef int _run_has_key_in(Run *run, const char *start, size_t start_size, const c
                          size_t stop_size) noexcept nogil:
     cdef Cursor *source = tables_cursor(&run.table, 1, CACHED_BLOCKS, 0)
     if source == NULL:
-        return _fail_no_memory()
+        return _no_memory_for_keys()
     cdef int found = source.seek(source, start, start_size)
     while found == 1:
         if stop != NULL and compare_keys(source.key, source.key_size, stop, stop_size) >= 0:
@@ -125,7 +125,7 @@ cdef int spill_begin(Spill *spill, ReadSet *keys) noexcept nogil:
     if keys.spilled == NULL:
         keys.spilled = calloc(1, sizeof(SpilledKeys))
     if keys.spilled == NULL:
-        return _fail_no_memory()
+        return _no_memory_for_keys()
     cdef SpilledKeys *spilled = <SpilledKeys *> keys.spilled
     spilled.version, spilled.failed_bytes = add_u64(&_version_count, 1), _bytes_of(keys)
     spill.spilled.count, spill.spilled.version, spill.key_count = spilled.count, spilled.version, keys.key_count
@@ -133,7 +133,7 @@ cdef int spill_begin(Spill *spill, ReadSet *keys) noexcept nogil:
     spill.keys = <ReadKey *> _copy(keys.keys, keys.key_count * sizeof(ReadKey))
     spill.spilled.runs.runs = <Run *> _copy(spilled.runs.runs, spilled.runs.count * sizeof(Run))
     if spill.arena == NULL or spill.keys == NULL or spill.spilled.runs.runs == NULL:
-        return _fail_no_memory()
+        return _no_memory_for_keys()
     spill.spilled.runs.count = spill.spilled.runs.capacity = spilled.runs.count
     for i in range(spilled.runs.count):
         table_retain(spilled.runs.runs[i].table)
@@ -149,14 +149,14 @@ cdef int spill_write(Spill *spill, const RunFolder *folder) noexcept nogil:
         capacity += memtable_entry_bytes(spill.keys[i].size, 0)
     cdef Memtable *ordered = memtable_new(capacity + capacity // 4 + MEMTABLE_MIN_CAPACITY)
     if ordered == NULL:
-        return _fail_no_memory()
+        return _no_memory_for_keys()
     for i in range(spill.key_count):
         key = &spill.keys[i]
         status = status or memtable_insert(ordered, spill.arena + key.offset, key.size, key.hash_value,
                                            spill.spilled.count + i + 1, KIND_PUT, "", 0)
     if status == 0:
         source = memtable_cursor(ordered)
-        status = _fail_no_memory() if source == NULL else runs_add(&spill.spilled.runs, folder, source, 0)
+        status = _no_memory_for_keys() if source == NULL else runs_add(&spill.spilled.runs, folder, source, 0)
     if source != NULL:
         source.free(source)
     memtable_release(ordered)

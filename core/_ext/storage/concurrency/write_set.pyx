@@ -44,7 +44,7 @@ from ...support.status cimport (CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, T
                                 raise_status)
 
 cdef uint64_t LAST_SEQUENCE = <uint64_t> 0xFFFFFFFFFFFFFFFF
-cdef size_t MAX_REUSED_BYTES = 65536                         # by write_set_clear
+cdef size_t REUSED_WRITE_BYTES = 65536                         # by write_set_clear
 cdef size_t FIRST_PAYLOAD_BYTES = 1024                  # malloc keeps blocks up to this size at hand
 cdef size_t FREE_PAYLOAD_BYTES = 1 << 20                # that a write set may keep whatever the others have
 cdef size_t FIELD_BYTES_MAX = <size_t> 0xFFFFFFFF        # sizes in an operation have 32 bits
@@ -106,7 +106,7 @@ cdef void write_set_free(WriteSet *write_set) noexcept nogil:
 
 cdef bint write_set_clear(WriteSet *write_set) noexcept nogil:
     if (write_set.index != NULL or write_set.gaps != NULL or write_set.runs != NULL
-            or write_set.payload_capacity > MAX_REUSED_BYTES):
+            or write_set.payload_capacity > REUSED_WRITE_BYTES):
         return False
     write_set.payload_size = write_set.operation_count = write_set.area_count = 0
     write_set.last_sequence = write_set.step_count = 0
@@ -136,7 +136,7 @@ cdef int _fail_too_large(const WriteSet *write_set) noexcept nogil:
     return fail(WRITE_SET_FULL, message, NULL, <uint64_t> NO_OFFSET)
 
 
-cdef int _fail_no_memory() noexcept nogil:
+cdef int _no_memory_for_writes() noexcept nogil:
     return fail(NO_MEMORY, NULL, NULL, <uint64_t> NO_OFFSET)
 
 
@@ -146,7 +146,7 @@ cdef int _add_step(WriteSet *write_set) noexcept nogil:
     if write_set.step_count == write_set.step_capacity:
         grown = <Step *> realloc(write_set.steps, (2 * write_set.step_capacity + 8) * sizeof(Step))
         if grown == NULL:
-            return _fail_no_memory()
+            return _no_memory_for_writes()
         write_set.steps = grown
         write_set.step_capacity = 2 * write_set.step_capacity + 8
     step = &write_set.steps[write_set.step_count]
@@ -168,7 +168,7 @@ cdef int _reserve_payload(WriteSet *write_set, size_t more) noexcept nogil:
         capacity *= 2
     payload = <char *> counted_realloc(write_set.payload, capacity)
     if payload == NULL:
-        return _fail_no_memory()
+        return _no_memory_for_writes()
     _count_capacity(write_set.payload_capacity, capacity)
     write_set.payload = payload
     write_set.payload_capacity = capacity
@@ -335,7 +335,7 @@ cdef int _catch_up(WriteSet *write_set) noexcept nogil:
         _drop_index(write_set)
         write_set.index = memtable_new(capacity)
         if write_set.index == NULL:
-            return _fail_no_memory()
+            return _no_memory_for_writes()
         status = _index_rest(write_set)
         capacity *= 2
     return status
@@ -443,7 +443,7 @@ cdef int write_set_cursor(WriteSet *write_set, Cursor **out) noexcept nogil:
         return status
     out[0] = memtable_cursor(write_set.index)
     if out[0] == NULL:
-        return _fail_no_memory()
+        return _no_memory_for_writes()
     return OK if write_set.runs == NULL else runs_cursor(write_set.runs, out[0], out)
 
 
@@ -505,10 +505,10 @@ cdef int _spill(WriteSet *write_set) noexcept nogil:
     cdef int status = _catch_up(write_set)
     if write_set.runs == NULL and status == OK:
         write_set.runs = <Runs *> calloc(1, sizeof(Runs))
-        status = _fail_no_memory() if write_set.runs == NULL else OK
+        status = _no_memory_for_writes() if write_set.runs == NULL else OK
     if status == OK:
         source = memtable_cursor(write_set.index)
-        status = _fail_no_memory() if source == NULL else runs_add(write_set.runs, write_set.folder, source, 0)
+        status = _no_memory_for_writes() if source == NULL else runs_add(write_set.runs, write_set.folder, source, 0)
     if source != NULL:
         source.free(source)
     if status >= 0:
@@ -545,7 +545,7 @@ cdef int _note_undone(WriteSet *write_set, uint64_t mark) noexcept nogil:
     if count == write_set.undone_capacity:
         grown = <Undone *> realloc(write_set.undone, (2 * count + 8) * sizeof(Undone))
         if grown == NULL:
-            return _fail_no_memory()
+            return _no_memory_for_writes()
         write_set.undone, write_set.undone_capacity = grown, 2 * count + 8
     write_set.undone[count].after, write_set.undone[count].until = mark, write_set.last_sequence
     write_set.undone_count = count + 1

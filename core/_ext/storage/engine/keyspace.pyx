@@ -455,7 +455,7 @@ cdef class KeySpace(Reader):
                 payload_add(self.engine, &payload, self.prefix, key, value)
                 entries += ENTRY_BYTES
                 if payload.size + entries > max_bytes and (self.engine.quorum == NULL or self.engine.has_router):
-                    from ..transactions.large_batch import write_all        # transactions cimport this module
+                    from ..transactions.large_batch import write_all  # that cimports this
                     return write_all(self.engine, self.prefix, payload.data[:payload.size], rest)
             if payload.size:
                 commit_payload(self.engine, payload.data, payload.size)

@@ -25,9 +25,6 @@ from .segments cimport LOG_PATH_BYTES, log_path
 from ...support.platform cimport get_u32, get_u64, put_u32, put_u64
 from ...support.status cimport CORRUPTION, NEWER_FORMAT, NO_MEMORY, NO_OFFSET, NOT_FOUND, fail, raise_status
 
-cdef extern from "string.h" nogil:
-    char *strdup(const char *text) noexcept
-
 cdef enum:
     HEADER_CRC_OFFSET = 48
 

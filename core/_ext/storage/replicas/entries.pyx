@@ -19,7 +19,7 @@ from ..hashing cimport key_hash, prefix_of_hash
 from ...codec.keys cimport MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES
 from ...support.platform cimport get_u64, load_ptr, put_u64
 from ...support.status cimport CORRUPTION, NOT_FOUND
-from ..sstable.format cimport Buffer, buffer_reserve
+from ..sstable.format cimport HeapBuffer, heap_reserve
 from ..value_log.values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read
 from ..tree.view cimport View, view_get
 
@@ -51,7 +51,7 @@ cdef int _load_value(Engine engine, const Operation *operation, const ValuePoint
     return 0 if status == NOT_FOUND else status
 
 
-cdef int entry_pack(Engine engine, uint64_t index, const char *payload, size_t size, Buffer *out) noexcept nogil:
+cdef int entry_pack(Engine engine, uint64_t index, const char *payload, size_t size, HeapBuffer *out) noexcept nogil:
     cdef size_t start = out.size
     cdef int status = _pack(engine, index, payload, size, out)
     if status != 0:
@@ -59,14 +59,14 @@ cdef int entry_pack(Engine engine, uint64_t index, const char *payload, size_t s
     return status
 
 
-cdef int _pack(Engine engine, uint64_t index, const char *payload, size_t size, Buffer *out) noexcept nogil:
+cdef int _pack(Engine engine, uint64_t index, const char *payload, size_t size, HeapBuffer *out) noexcept nogil:
     cdef const char *p = payload
     cdef const char *end = payload + size
     cdef size_t start = out.size
     cdef ValuePointer pointer
     cdef Operation operation
     cdef char *target
-    cdef int status = buffer_reserve(out, ENTRY_HEADER_BYTES + size)
+    cdef int status = heap_reserve(out, ENTRY_HEADER_BYTES + size)
     if status < 0:
         return status
     out.size += ENTRY_HEADER_BYTES
@@ -81,7 +81,7 @@ cdef int _pack(Engine engine, uint64_t index, const char *payload, size_t size, 
             memcpy(&pointer, operation.value, VALUE_POINTER_BYTES)
             if pointer.value_size > MAX_VALUE_BYTES:
                 return CORRUPTION
-        status = buffer_reserve(out, operation_size(operation.key_size, operation.value_size + pointer.value_size))
+        status = heap_reserve(out, operation_size(operation.key_size, operation.value_size + pointer.value_size))
         if status < 0:
             return status
         target = out.data + out.size
@@ -122,14 +122,14 @@ cdef const char *entry_get(const char *p, const char *end, uint64_t *index, cons
     return p
 
 
-cdef int entry_localise(Engine engine, uint64_t index, const char *payload, size_t size, Buffer *out,
+cdef int entry_localise(Engine engine, uint64_t index, const char *payload, size_t size, HeapBuffer *out,
                         bint *has_values) noexcept nogil:
     cdef const char *p = payload
     cdef const char *end = payload + size
     cdef size_t start = out.size
     cdef char pointer[VALUE_POINTER_BYTES]
     cdef Operation operation
-    cdef int status = buffer_reserve(out, ENTRY_HEADER_BYTES + size + size // 8)
+    cdef int status = heap_reserve(out, ENTRY_HEADER_BYTES + size + size // 8)
     if status < 0:
         return status
     out.size += ENTRY_HEADER_BYTES
@@ -144,7 +144,7 @@ cdef int entry_localise(Engine engine, uint64_t index, const char *payload, size
             operation.kind, operation.value, operation.value_size = KIND_POINTER, pointer, VALUE_POINTER_BYTES
             has_values[0] = True
         if status == 0:
-            status = buffer_reserve(out, operation_size(operation.key_size, operation.value_size))
+            status = heap_reserve(out, operation_size(operation.key_size, operation.value_size))
         if status == 0:
             out.size = operation_put(out.data + out.size, operation.kind, operation.hash_prefix, operation.key,
                                      operation.key_size, operation.value, operation.value_size) - out.data

@@ -23,7 +23,7 @@ from ..memtable.memtable cimport memtable_entry_bytes
 from ...support.platform cimport get_u64, load_u32, load_u64, mutex_lock, mutex_unlock, put_u64, sleep_us, store_u32
 from ..engine.quorum cimport quorum_resolve, quorum_waiting
 from ...support.status cimport CLOSED, FAILED, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail
-from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
+from ..sstable.format cimport HeapBuffer, heap_free, heap_reserve
 from .take_back cimport take_back
 from ..tree.view cimport Partition
 
@@ -179,15 +179,15 @@ cdef uint64_t replica_last(Engine engine) noexcept nogil:
 
 cdef int replica_append_mark(Engine engine, const char *mark, size_t size, uint64_t index) noexcept nogil:
     cdef uint64_t end_lsn = 0
-    cdef Buffer payload
+    cdef HeapBuffer payload
     cdef int status
     payload.data, payload.size, payload.capacity = NULL, 0, 0
-    status = buffer_reserve(&payload, 8 + size)
+    status = heap_reserve(&payload, 8 + size)
     if status == 0:
         put_u64(payload.data, replica_last(engine))
         memcpy(payload.data + 8, mark, size)
         status = log_append(engine.log, payload.data, 8 + size, index, &end_lsn)
-    buffer_free(&payload)
+    heap_free(&payload)
     if status == 0:
         engine.quorum.last_mark = index
         engine.last_ts = index - 1                          # later commits get larger timestamps

@@ -31,7 +31,7 @@ from ..engine.quorum cimport OPEN, quorum_new, quorum_resolve
 from .replica_log cimport (replica_append, replica_append_mark, replica_check, replica_cut, replica_enter,
                            replica_find, replica_is_behind, replica_last, replica_next, replica_sync)
 from ...support.status cimport BUSY, COMMIT_UNKNOWN, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail, raise_status
-from ..sstable.format cimport Buffer, buffer_free
+from ..sstable.format cimport HeapBuffer, heap_free
 from ..value_log.values cimport value_log_sync
 
 cdef enum:
@@ -41,8 +41,6 @@ cdef enum:
     CUT_BYTES = 8                    # what a cut adds to `written`
     GRACE_MS = 300                   # after a step-down, for the next leader to decide the commits that wait
     FEW_OUTCOMES = 4                 # so few outcomes are reported directly: waking a thread takes longer
-
-cdef uint64_t ALL = 0xFFFFFFFFFFFFFFFF
 
 
 cdef void notify(int fd) noexcept:
@@ -332,7 +330,7 @@ cdef class Replica:
         cdef uint64_t index = 0, before = self.last, previous = before
         cdef size_t size = 0
         cdef bint has_values = False
-        cdef Buffer local
+        cdef HeapBuffer local
         cdef int status = 0
         cdef uint32_t turn
         local.data, local.size, local.capacity = NULL, 0, 0
@@ -358,7 +356,7 @@ cdef class Replica:
                     status = replica_append(engine, local.data, local.size)
                 mutex_unlock(&engine.commit_mutex)
             engine.end_values(turn)
-            buffer_free(&local)
+            heap_free(&local)
         if status == BUSY:
             return False
         if status < 0:
@@ -410,7 +408,7 @@ cdef class Replica:
         cdef int status
         cdef _Reader reader
         cdef LogCursor *cursor
-        cdef Buffer out
+        cdef HeapBuffer out
         if after < self.start:
             return None
         reader = self._reader_at(after)
@@ -450,7 +448,7 @@ cdef class Replica:
                 raise_status(status)
             return PyBytes_FromStringAndSize(out.data, out.size), last
         finally:
-            buffer_free(&out)
+            heap_free(&out)
 
     def kept_segment(self, uint64_t segment, uint64_t bytes_kept):
         """`segment`, or an earlier one, so that about `bytes_kept` of the log remain for nodes that lag."""

@@ -25,7 +25,6 @@ from ..tree.view cimport View, view_release, view_with_memtable
 cdef enum:
     SPARE_BYTES = 1 << 16            # nodes get new heights: the same entries may take a little more
 
-cdef uint64_t ALL = 0xFFFFFFFFFFFFFFFF
 
 cdef struct Cut:                     # of one memtable
     uint64_t after

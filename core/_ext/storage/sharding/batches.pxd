@@ -6,13 +6,13 @@ from libc.stddef cimport size_t
 
 from ..batch cimport Operation
 from ..concurrency.read_set cimport ReadSet
-from ..sstable.format cimport Buffer
+from ..sstable.format cimport HeapBuffer
 
-cdef int add_operation(Buffer *out, int kind, uint32_t hash_prefix, const char *key, size_t key_size, const char *value,
-                       size_t value_size) noexcept nogil
-cdef int add_reads(Buffer *out, const ReadSet *reads, bint with_keys) noexcept nogil
-cdef int add_locks(Buffer *out, const ReadSet *locked) noexcept nogil
+cdef int add_operation(HeapBuffer *out, int kind, uint32_t hash_prefix, const char *key, size_t key_size,
+                       const char *value, size_t value_size) noexcept nogil
+cdef int add_reads(HeapBuffer *out, const ReadSet *reads, bint with_keys) noexcept nogil
+cdef int add_locks(HeapBuffer *out, const ReadSet *locked) noexcept nogil
 # operation_get() for bytes from another node: it raises if they are malformed, or point into a value file.
 cdef const char *next_operation(const char *p, const char *end, Operation *out) except NULL
 # The buffer's bytes, or the exception of a status below 0. It frees the buffer.
-cdef bytes take_bytes(Buffer *buffer, int status)
+cdef bytes take_bytes(HeapBuffer *buffer, int status)

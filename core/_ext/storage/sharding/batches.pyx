@@ -18,35 +18,32 @@ from ..concurrency.read_set cimport (READ_VALUE, READ_WRITTEN, read_set_key, rea
 from ..transactions.row_locks cimport bit_of, intents_of, marks_of
 from ..shards cimport AREA_BYTES
 from ...support.status cimport CORRUPTION, INVALID, NO_OFFSET, fail, raise_status
-from ..sstable.format cimport buffer_free, buffer_reserve
+from ..sstable.format cimport heap_free, heap_reserve
 from ..transactions.transaction cimport TransactionCore
 from ..value_log.values cimport ValuePointer
 from ..concurrency.write_set cimport write_set_is_spilled
-
-cdef enum:
-    MEMTABLE_ENTRY_BYTES = 96        # the most that a write takes there beside its key and value
 
 
 cdef inline uint32_t plain_hash_prefix(const char *key, size_t key_size) noexcept nogil:
     return prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES))
 
 
-cdef int add_operation(Buffer *out, int kind, uint32_t hash_prefix, const char *key, size_t key_size, const char *value,
-                       size_t value_size) noexcept nogil:
-    cdef int status = buffer_reserve(out, operation_size(key_size, value_size))
+cdef int add_operation(HeapBuffer *out, int kind, uint32_t hash_prefix, const char *key, size_t key_size,
+                       const char *value, size_t value_size) noexcept nogil:
+    cdef int status = heap_reserve(out, operation_size(key_size, value_size))
     if status == 0:
         out.size = operation_put(out.data + out.size, kind, hash_prefix, key, key_size, value, value_size) - out.data
     return status
 
 
-cdef int add_key(Buffer *out, uint32_t hash_prefix, const char *key, size_t key_size, uint32_t flags,
+cdef int add_key(HeapBuffer *out, uint32_t hash_prefix, const char *key, size_t key_size, uint32_t flags,
                  uint32_t modes) noexcept nogil:
     cdef char value[2]
     value[0], value[1] = <char> flags, <char> modes
     return add_operation(out, KIND_PUT, hash_prefix, key, key_size, value, 2)
 
 
-cdef int add_locks(Buffer *out, const ReadSet *locked) noexcept nogil:
+cdef int add_locks(HeapBuffer *out, const ReadSet *locked) noexcept nogil:
     cdef const char *key
     cdef size_t key_size, i
     cdef uint64_t hash_value
@@ -59,7 +56,7 @@ cdef int add_locks(Buffer *out, const ReadSet *locked) noexcept nogil:
     return status or add_reads(out, locked, False)
 
 
-cdef int add_reads(Buffer *out, const ReadSet *reads, bint with_keys) noexcept nogil:
+cdef int add_reads(HeapBuffer *out, const ReadSet *reads, bint with_keys) noexcept nogil:
     cdef const char *key
     cdef const char *stop
     cdef size_t key_size, stop_size, i
@@ -88,18 +85,18 @@ cdef const char *next_operation(const char *p, const char *end, Operation *out) 
     return p
 
 
-cdef bytes take_bytes(Buffer *buffer, int status):
+cdef bytes take_bytes(HeapBuffer *buffer, int status):
     try:
         if status < 0:
             raise_status(status)
         return PyBytes_FromStringAndSize(buffer.data, buffer.size)
     finally:
-        buffer_free(buffer)
+        heap_free(buffer)
 
 
 cdef bytes with_values(Engine engine, const char *batch, size_t size):
     """The batch with its large values in place of their pointers."""
-    cdef Buffer out = Buffer(NULL, 0, 0)
+    cdef HeapBuffer out = HeapBuffer(NULL, 0, 0)
     cdef int status = 0
     if size <= engine.value_threshold and not has_pointers(batch, size):
         return batch[:size]
@@ -122,7 +119,7 @@ cdef bint has_pointers(const char *p, size_t size) noexcept nogil:
 
 cdef bytes without_values(const char *p, size_t size):
     cdef const char *end = p + size
-    cdef Buffer out = Buffer(NULL, 0, 0)
+    cdef HeapBuffer out = HeapBuffer(NULL, 0, 0)
     cdef Operation operation
     cdef int status = 0
     while p != end and status == 0:
@@ -136,13 +133,13 @@ cdef bytes without_values(const char *p, size_t size):
 
 def reads_of(TransactionCore core not None):
     """What the transaction's commit, or the end of its statement, must validate."""
-    cdef Buffer out = Buffer(NULL, 0, 0)
+    cdef HeapBuffer out = HeapBuffer(NULL, 0, 0)
     return take_bytes(&out, add_reads(&out, core.reads, True))
 
 
 def encode_locks(locks):
     """A batch that reads and locks each (key, RowMode)."""
-    cdef Buffer out = Buffer(NULL, 0, 0)
+    cdef HeapBuffer out = HeapBuffer(NULL, 0, 0)
     cdef bytes key
     cdef int status = 0
     try:
@@ -151,7 +148,7 @@ def encode_locks(locks):
                                        bit_of(row_mode))
         return take_bytes(&out, status)
     finally:
-        buffer_free(&out)
+        heap_free(&out)
 
 
 def begin_locking(TransactionCore core not None, uint64_t number):
@@ -217,7 +214,7 @@ cdef class SortedWrites:
 
     def take(self, size_t bytes_max, bint has_values):
         """The next piece, which takes about `bytes_max` in a memtable; empty at the end."""
-        cdef Buffer out = Buffer(NULL, 0, 0)
+        cdef HeapBuffer out = HeapBuffer(NULL, 0, 0)
         cdef Cursor *source = self.source
         cdef ValuePointer pointer
         cdef const char *stop = self.stop
@@ -242,7 +239,7 @@ cdef class SortedWrites:
 def encode(operations, int hash_prefix=-1):
     """A batch of (key, value or None for a delete), all with this hash prefix; by default each has that of its whole
     key."""
-    cdef Buffer out = Buffer(NULL, 0, 0)
+    cdef HeapBuffer out = HeapBuffer(NULL, 0, 0)
     cdef bytes key, value
     cdef int status = 0
     try:
@@ -255,12 +252,12 @@ def encode(operations, int hash_prefix=-1):
                 len(key), <const char *> value if value else NULL, len(value) if value else 0)
         return take_bytes(&out, status)
     finally:
-        buffer_free(&out)
+        heap_free(&out)
 
 
 def encode_range(bytes start not None, bytes stop not None, uint32_t hash_prefix=0):
     """A batch of one range delete."""
-    cdef Buffer out = Buffer(NULL, 0, 0)
+    cdef HeapBuffer out = HeapBuffer(NULL, 0, 0)
     return take_bytes(&out, add_operation(&out, KIND_RANGE_DELETE, hash_prefix, start, len(start), stop, len(stop)))
 
 
@@ -283,7 +280,7 @@ def select(bytes batch not None, bytes prefixes not None):
     cdef const char *p = batch
     cdef const char *end = p + len(batch)
     cdef Operation operation
-    cdef Buffer out[2]
+    cdef HeapBuffer out[2]
     cdef bint is_other[256]
     cdef unsigned char prefix
     cdef int status = 0
@@ -299,8 +296,8 @@ def select(bytes batch not None, bytes prefixes not None):
                                    operation.key, operation.key_size, operation.value, operation.value_size)
         return take_bytes(&out[0], status), take_bytes(&out[1], status)
     finally:
-        buffer_free(&out[0])
-        buffer_free(&out[1])
+        heap_free(&out[0])
+        heap_free(&out[1])
 
 
 def spans(bytes batch not None):

@@ -33,7 +33,7 @@ from ..engine.scan cimport Row, Scan, open_local_scan
 from ..shards cimport (INTENTS_LOST, MUST_WAIT, NEEDS_GRANT, TIMESTAMP_RANGE_SIZE, PREFIXES_PER_HASH_SLOT,
                        HASH_SLOT_COUNT, Sharding, next_stamp)
 from ...support.status cimport BUSY, CONFLICT, INVALID, NO_OFFSET, TOO_LARGE, checked, error_detail, fail
-from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
+from ..sstable.format cimport HeapBuffer, heap_free, heap_reserve
 from ..concurrency.validation cimport Validation, validate
 from ..value_log.values cimport value_log_sync
 from ..tree.view cimport View, view_changed_key, view_changed_range, view_get
@@ -248,9 +248,9 @@ cdef int hold_all(Intents *held, Checks to_lock) noexcept nogil:
             or copy_locks(held, to_lock.locks))
 
 
-cdef int add_page_row(Buffer *out, char prefix, const char *buffer, const Row *row) noexcept nogil:
+cdef int add_page_row(HeapBuffer *out, char prefix, const char *buffer, const Row *row) noexcept nogil:
     """operation_put() for a row of a scan, whose key lacks its keyspace."""
-    cdef int status = buffer_reserve(out, operation_size(row.key_size + 1, row.value_size))
+    cdef int status = heap_reserve(out, operation_size(row.key_size + 1, row.value_size))
     cdef char *p = out.data + out.size
     if status < 0:
         return status
@@ -393,7 +393,7 @@ cdef class LeadingEngine:
         cdef Engine engine = self.engine
         cdef const char *p = keys
         cdef const char *end = p + len(keys)
-        cdef Buffer out = Buffer(NULL, 0, 0)
+        cdef HeapBuffer out = HeapBuffer(NULL, 0, 0)
         cdef Operation key
         snapshot = self.open_snapshot(snapshot)
         try:
@@ -403,12 +403,12 @@ cdef class LeadingEngine:
                     checked(add_operation(&out, KIND_PUT, key.hash_prefix, key.key, key.key_size, value, len(value)))
             return take_bytes(&out, 0)
         finally:
-            buffer_free(&out)
+            heap_free(&out)
             engine.close_snapshot(snapshot)
 
     cpdef bytes row(self, bytes key, uint32_t hash_prefix, uint64_t snapshot):
         """close_past() and get() of one key: its value, or None."""
-        cdef Buffer read = Buffer(NULL, 0, 0)
+        cdef HeapBuffer read = HeapBuffer(NULL, 0, 0)
         cdef Operation wanted = Operation(KIND_DELETE, hash_prefix, key, len(key), NULL, 0)
         cdef uint64_t opened = NEWEST
         try:
@@ -419,19 +419,19 @@ cdef class LeadingEngine:
             self.require_current(<uint32_t> 1 << hash_prefix // PREFIXES_PER_HASH_SLOT, snapshot)
             return value
         finally:
-            buffer_free(&read)
+            heap_free(&read)
             self.engine.close_snapshot(opened)
 
     def first_rows(self, bytes start not None, bytes stop not None, bint is_reverse, uint64_t snapshot,
                    uint32_t hash_slot, uint64_t rows_max, size_t bytes_max):
         """close_past() and page() of a range within one hash slot."""
-        cdef Buffer bounds = Buffer(NULL, 0, 0)
+        cdef HeapBuffer bounds = HeapBuffer(NULL, 0, 0)
         cdef uint32_t hash_slots = <uint32_t> 1 << hash_slot % HASH_SLOT_COUNT
         try:
             checked(add_operation(&bounds, KIND_RANGE_DELETE, 0, start, len(start), stop, len(stop)))
             self.close_batch(bounds.data, bounds.data + bounds.size, snapshot)
         finally:
-            buffer_free(&bounds)
+            heap_free(&bounds)
         page = self.page(start, stop, is_reverse, snapshot, hash_slots, rows_max, bytes_max)
         self.require_current(hash_slots, snapshot)
         return page
@@ -469,7 +469,7 @@ cdef class LeadingEngine:
         follows). It reads the run of hash slots that covers the bits of `hash_slots`; 0: all."""
         cdef Engine engine = self.engine
         cdef uint32_t first = 0, last = HASH_SLOT_COUNT - 1
-        cdef Buffer out = Buffer(NULL, 0, 0)
+        cdef HeapBuffer out = HeapBuffer(NULL, 0, 0)
         cdef const Row *row = NULL
         cdef char prefix
         cdef Scan scan
@@ -498,7 +498,7 @@ cdef class LeadingEngine:
                 last_key = start[:1] + scan.buffer[row.key_offset:row.key_offset + row.key_size]
             return take_bytes(&out, 0), None if scan.is_at_end and scan.remaining else last_key
         finally:
-            buffer_free(&out)
+            heap_free(&out)
             engine.close_snapshot(snapshot)
 
     # ---------------------------------------------------------------- intents
@@ -618,7 +618,7 @@ cdef class LeadingEngine:
     def locked_reads(self, uint64_t number):
         """Returns what the transaction holds here beside the keys that it writes, as reads. Raises IntentsLost if it
         holds nothing."""
-        cdef Buffer out = Buffer(NULL, 0, 0)
+        cdef HeapBuffer out = HeapBuffer(NULL, 0, 0)
         cdef const Intents *own
         cdef int status
         lock(self.engine)
@@ -750,7 +750,7 @@ cdef class LeadingEngine:
         cdef bint has_values = has_large_values(engine, entry)
         cdef const char *data = entry
         cdef size_t size = len(entry)
-        cdef Buffer local = Buffer(NULL, 0, 0)
+        cdef HeapBuffer local = HeapBuffer(NULL, 0, 0)
         cdef Operation first
         cdef uint64_t one = 1
         cdef uint32_t turn
@@ -786,7 +786,7 @@ cdef class LeadingEngine:
                 mutex_unlock(&engine.commit_mutex)
         finally:
             engine.end_values(turn)
-            buffer_free(&local)
+            heap_free(&local)
         if status == CONFLICT and error_detail().offset == PREPARED:
             error_detail().offset = <uint64_t> NO_OFFSET    # there is nobody to wait for
         checked(status)

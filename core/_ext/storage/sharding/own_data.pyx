@@ -52,7 +52,7 @@ cdef bint begins_move(const Operation *operation) noexcept nogil:
             and operation.key[operation.key_size - 1] == 0)
 
 
-cdef bytes id_of(const Operation *operation):
+cdef bytes id_bytes_of(const Operation *operation):
     return operation.key[PREFIX_BYTES:min(operation.key_size, <size_t> PREFIX_BYTES + ID_BYTES)]
 
 
@@ -125,8 +125,8 @@ cdef class _Reading:
                 ts = late_timestamp(operation.value, operation.value_size) or record.commit_ts
             elif self.after < ts <= self.until and operation.key_size and <uint8_t> operation.key[0] == self.prefix:
                 if self.moves is not None and begins_move(&operation):
-                    self.moves.add((ts, id_of(&operation)))
-                elif self.moves and operation.kind != KIND_RANGE_DELETE and (ts, id_of(&operation)) in self.moves:
+                    self.moves.add((ts, id_bytes_of(&operation)))
+                elif self.moves and operation.kind != KIND_RANGE_DELETE and (ts, id_bytes_of(&operation)) in self.moves:
                     continue
                 value = stop = None
                 if operation.kind == KIND_RANGE_DELETE:

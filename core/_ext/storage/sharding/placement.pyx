@@ -147,7 +147,7 @@ cdef struct Share:                   # of one group
     size_t count
 
 
-cdef int add_operation(Share *share, const Operation *operation) except -1:
+cdef int add_to_share(Share *share, const Operation *operation) except -1:
     checked(buffer_reserve(&share.operations, operation_size(operation.key_size, operation.value_size)))
     share.operations.size = operation_put(
         share.operations.data + share.operations.size, operation.kind, operation.hash_prefix, operation.key,
@@ -165,7 +165,7 @@ cdef int add_range(Share *shares, const Operation *operation, uint64_t hash_slot
             shares[group].hash_slots |= <uint32_t> (<uint64_t> 1 << hash_slot)
             if not served >> group & 1:
                 served |= <uint64_t> 1 << group
-                add_operation(&shares[group], operation)
+                add_to_share(&shares[group], operation)
     return 0
 
 
@@ -210,7 +210,7 @@ def divide(bytes batch not None, bytes owners not None, rule_of, hash_slots_of_r
             hash_slot = operation.hash_prefix // PREFIXES_PER_HASH_SLOT
             group = groups[hash_slot] if is_placed else <uint32_t> IN_ROOT
             shares[group].hash_slots |= <uint32_t> is_placed << hash_slot
-            add_operation(&shares[group], &operation)
+            add_to_share(&shares[group], &operation)
         return {-1 if group == IN_ROOT else <int> group: (
             PyBytes_FromStringAndSize(shares[group].operations.data, shares[group].operations.size),
             shares[group].hash_slots, shares[group].operations.size + shares[group].count * MEMTABLE_ENTRY_BYTES)

@@ -5,7 +5,7 @@ from libc.stdint cimport uint32_t, uint64_t
 
 from ..batch cimport Operation
 from ..engine.engine cimport Engine
-from ..sstable.format cimport Buffer
+from ..sstable.format cimport HeapBuffer
 from ..transactions.transaction cimport TransactionCore
 from .leading cimport Checks
 from .placement cimport Rule
@@ -13,10 +13,10 @@ from .placement cimport Rule
 
 @cython.final
 cdef class _Divided:
-    cdef Buffer writes
-    cdef Buffer reads                # in groups
-    cdef Buffer root_reads
-    cdef Buffer scratch
+    cdef HeapBuffer writes
+    cdef HeapBuffer reads                # in groups
+    cdef HeapBuffer root_reads
+    cdef HeapBuffer scratch
     cdef uint64_t hash_slots         # a bit for each that they touch
 
 

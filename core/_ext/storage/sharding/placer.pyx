@@ -16,14 +16,14 @@ from ...codec.keys cimport PREFIX_BYTES
 from ...support.platform cimport load_u64
 from ..shards cimport AREA_BYTES, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT, TABLES_PREFIX, HASH_SLOT_COUNT, Sharding, id_of
 from ...support.status cimport checked
-from ..sstable.format cimport Buffer, buffer_free
+from ..sstable.format cimport HeapBuffer, heap_free
 from ..concurrency.read_set cimport READ_EXISTS
 from ..transactions.transaction cimport TransactionCore, is_holding, is_pessimistic
 from .batches cimport add_operation, add_reads
 from .leading cimport Checks
 from .placement cimport Rule
 
-cdef uint64_t IN_ROOT = <uint64_t> 1 << HASH_SLOT_COUNT       # beside the bits of hash slots
+cdef uint64_t ROOT_BIT = <uint64_t> 1 << HASH_SLOT_COUNT       # beside the bits of hash slots
 
 cdef enum:
     SMALL_BYTES = 32 << 10           # of the reads or writes that a node's loop validates without a thread
@@ -31,7 +31,7 @@ cdef enum:
     RECEIPTS_PREFIX = 0x72           # r: that of the fences of clients' sessions
 
 
-cdef inline int add(Buffer *out, const Operation *operation) except -1:
+cdef inline int add(HeapBuffer *out, const Operation *operation) except -1:
     return checked(add_operation(out, operation.kind, operation.hash_prefix, operation.key, operation.key_size,
                                  operation.value, operation.value_size))
 
@@ -52,7 +52,7 @@ cdef inline int group_of(uint64_t hash_slots, const uint8_t *owners) noexcept:
     return group if owners[last] == group else -1
 
 
-cdef inline bytes bytes_of(const Buffer *buffer):
+cdef inline bytes bytes_of(const HeapBuffer *buffer):
     return buffer.data[:buffer.size] if buffer.size else b""
 
 
@@ -61,10 +61,10 @@ cdef class _Divided:
     """The reads and writes of a transaction, as batches."""
 
     def __dealloc__(self):
-        buffer_free(&self.writes)
-        buffer_free(&self.reads)
-        buffer_free(&self.root_reads)
-        buffer_free(&self.scratch)
+        heap_free(&self.writes)
+        heap_free(&self.reads)
+        heap_free(&self.root_reads)
+        heap_free(&self.scratch)
 
 
 cdef bint needs_no_intents(_Divided divided, SmallStatement statement) except -1:
@@ -133,7 +133,7 @@ cdef class Placer:
         return rule
 
     cdef uint64_t place(self, Operation *operation, uint64_t snapshot) except 0:
-        """A bit for each hash slot that the operation may touch, and IN_ROOT. A key of a group gets its hash prefix."""
+        """A bit for each hash slot that the operation may touch, and ROOT_BIT. A group's key gets its hash prefix."""
         cdef const char *key = operation.key
         cdef Rule rule
         if operation.kind == KIND_RANGE_DELETE:
@@ -144,7 +144,7 @@ cdef class Placer:
                 rule := self.rule_of(id_of(key), snapshot)) is not None:
             rule.measure(key, operation.key_size, &operation.hash_prefix)
         else:
-            return IN_ROOT
+            return ROOT_BIT
         return <uint64_t> 1 << operation.hash_prefix // PREFIXES_PER_HASH_SLOT
 
     def hash_prefix_of(self, bytes key not None, uint64_t snapshot):
@@ -153,7 +153,7 @@ cdef class Placer:
 
     cdef int prefix_of(self, bytes key, uint64_t snapshot) except -1:
         cdef Operation operation = Operation(KIND_DELETE, 0, key, len(key), NULL, 0)
-        return 0 if not key or self.place(&operation, snapshot) == IN_ROOT else operation.hash_prefix
+        return 0 if not key or self.place(&operation, snapshot) == ROOT_BIT else operation.hash_prefix
 
     def hash_slot_of_range(self, bytes start not None, bytes stop not None, uint64_t snapshot):
         """The hash slot that has all keys of [start, stop); -1: there is none."""
@@ -170,10 +170,10 @@ cdef class Placer:
         cdef const char *end = p + core.writes.payload_size
         cdef Operation operation
         cdef uint64_t hash_slots = 0
-        while p != end and not hash_slots & IN_ROOT:
+        while p != end and not hash_slots & ROOT_BIT:
             p = operation_get(p, end, &operation)
             hash_slots |= self.place(&operation, core.snapshot_ts)
-        return -1 if hash_slots & IN_ROOT or not hash_slots else first_hash_slot(hash_slots)
+        return -1 if hash_slots & ROOT_BIT or not hash_slots else first_hash_slot(hash_slots)
 
     cdef _Divided take_spare(self):
         """Returns empty batches. Put them back as `spare`, so that the next statement allocates no memory."""
@@ -197,7 +197,7 @@ cdef class Placer:
             out.hash_slots |= self.place(&operation, core.snapshot_ts)
             if not has_values and operation.kind in (KIND_PUT, KIND_POINTER):
                 operation.kind, operation.value_size = KIND_PUT, 0
-            if out.hash_slots & IN_ROOT or operation.kind == KIND_POINTER:
+            if out.hash_slots & ROOT_BIT or operation.kind == KIND_POINTER:
                 return False
             add(&out.writes, &operation)
         checked(add_reads(&out.scratch, core.reads, True))
@@ -205,9 +205,9 @@ cdef class Placer:
         while p != end:
             p = operation_get(p, end, &operation)
             hash_slots = self.place(&operation, core.snapshot_ts)
-            add(&out.root_reads if hash_slots == IN_ROOT else &out.reads, &operation)
-            out.hash_slots |= 0 if hash_slots == IN_ROOT else hash_slots
-        return not out.hash_slots & IN_ROOT
+            add(&out.root_reads if hash_slots == ROOT_BIT else &out.reads, &operation)
+            out.hash_slots |= 0 if hash_slots == ROOT_BIT else hash_slots
+        return not out.hash_slots & ROOT_BIT
 
     cdef bint small_statement(self, TransactionCore core, bytes owners, SmallStatement statement) except -1:
         """Makes `statement` the one that a pessimistic transaction is ending. `owners`: the group of each hash slot.

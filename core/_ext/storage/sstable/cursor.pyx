@@ -33,7 +33,7 @@ from ..owned_bytes cimport OwnedBytes, key_after, owned_equals, owned_set
 from ...support.platform cimport get_u32, get_u64, load_ptr, prefetch
 from ...support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, OK, fail, raise_status
 from .table cimport (Table, TableHandle, TableReader, count_block_read, table_open_reader, table_release, table_retain)
-from .format cimport INDEX_KEY_BYTES, Buffer, buffer_free, buffer_reserve
+from .format cimport INDEX_KEY_BYTES, HeapBuffer, heap_free, heap_reserve
 from .reader cimport reader_read_block, reader_release, reader_unpack_block
 
 cdef enum:
@@ -65,12 +65,12 @@ cdef struct TablesCursor:
     const char *ts_deltas
     const char *payload
     const char *ahead                # about the payload of the block that comes next; only ever prefetched
-    Buffer key
+    HeapBuffer key
     OwnedBytes skipped_key           # the key that _next_key skips, if that takes a new block or a seek
     uint32_t fill_budget
     size_t readahead_bytes
     uint32_t last_block              # the block of this table entered last, or NO_BLOCK
-    Buffer window
+    HeapBuffer window
     uint64_t window_offset           # in the file of the reader
 
 cdef enum:
@@ -90,7 +90,7 @@ cdef int _fill_window(TablesCursor *cursor, uint32_t number) noexcept nogil:
     else:
         end = start + ahead if start + ahead < limit else limit
     cursor.window.size = 0
-    status = buffer_reserve(&cursor.window, end - start)
+    status = heap_reserve(&cursor.window, end - start)
     if status >= 0:
         status = file_pread_exact(cursor.reader.file, cursor.window.data, end - start, start)
     if status < 0:
@@ -144,7 +144,7 @@ cdef inline void _leave_block(TablesCursor *cursor) noexcept nogil:
     cursor.frame = NULL
 
 
-cdef int _damaged(TablesCursor *cursor, const char *message, uint32_t number) noexcept nogil:
+cdef int _damaged_block(TablesCursor *cursor, const char *message, uint32_t number) noexcept nogil:
     return fail(CORRUPTION, message, cursor.tables[cursor.position].path, cursor.reader.offsets[number])
 
 
@@ -176,9 +176,9 @@ cdef int _enter_block(TablesCursor *cursor, uint32_t number) noexcept nogil:
     cursor.prefix_size = block_prefix_size(frame.data)
     cursor.key.size = 0
     if header.entry_count == 0:
-        status = _damaged(cursor, "a data block is empty", number)
+        status = _damaged_block(cursor, "a data block is empty", number)
     else:
-        status = buffer_reserve(&cursor.key, <size_t> cursor.prefix_size + header.longest_suffix + SHORT_SUFFIX_BYTES)
+        status = heap_reserve(&cursor.key, <size_t> cursor.prefix_size + header.longest_suffix + SHORT_SUFFIX_BYTES)
     if status < 0:
         frame_release(frame)
         return status
@@ -317,7 +317,7 @@ cdef int _find_block(TablesCursor *cursor, const char *key, size_t key_size, uin
                 number[0] = get_u32(entry.value)
             frame_release(frame)
             if number[0] >= reader.block_count:
-                return _damaged(cursor, "an index partition names a wrong block", reader.block_count + partition)
+                return _damaged_block(cursor, "an index partition names a wrong block", reader.block_count + partition)
             return OK
         frame_release(frame)
         partition += 1
@@ -463,8 +463,8 @@ cdef int _previous(Cursor *self) noexcept nogil:
 cdef void _free(Cursor *self) noexcept nogil:
     cdef TablesCursor *cursor = <TablesCursor *> self
     _close_table(cursor)
-    buffer_free(&cursor.key)
-    buffer_free(&cursor.window)
+    heap_free(&cursor.key)
+    heap_free(&cursor.window)
     free(cursor.skipped_key.data)
     if cursor.owned_table != NULL:
         table_release(cursor.owned_table)

@@ -23,7 +23,7 @@ from ..hashing cimport key_hash
 from ...support.platform cimport get_u32
 from ...support.status cimport CORRUPTION, NO_MEMORY, OK, fail, raise_status
 from .table cimport TableReader
-from .format cimport (BUCKET_SLOTS, INDEX_KEY_BYTES, Buffer, buffer_append, buffer_free, buffer_set, fingerprint_of,
+from .format cimport (BUCKET_SLOTS, INDEX_KEY_BYTES, HeapBuffer, heap_append, heap_free, heap_set, fingerprint_of,
                       home_bucket)
 from .reader cimport (reader_load_tombstones, reader_open, reader_properties, reader_read_block, reader_release,
                       tombstones_free)
@@ -32,8 +32,8 @@ from ..value_log.values cimport VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, 
 
 cdef struct Check:                   # the state of verify()
     TableReader *reader
-    Buffer key                       # of the current entry
-    Buffer last_key                  # of the previous entry
+    HeapBuffer key                       # of the current entry
+    HeapBuffer last_key                  # of the previous entry
     uint64_t last_ts
     uint64_t entry_count
     uint64_t key_count
@@ -42,25 +42,25 @@ cdef struct Check:                   # the state of verify()
     uint64_t value_log_bytes
     uint64_t min_ts
     uint64_t max_ts
-    Buffer smallest
+    HeapBuffer smallest
     # walks the index beside the data blocks
     Frame *partition
     uint32_t partition_number        # the next one to read
     uint32_t separator_index         # the next separator in `partition`
-    Buffer separator
+    HeapBuffer separator
 
 
-cdef int _damaged(const Check *check, const char *message, uint64_t offset) noexcept nogil:
+cdef int _damaged_file(const Check *check, const char *message, uint64_t offset) noexcept nogil:
     return fail(CORRUPTION, message, check.reader.file.path, offset)
 
 
-cdef int _set_key(Buffer *key, const char *block, const BlockEntry *entry) noexcept nogil:
-    if buffer_set(key, block_prefix(block), block_prefix_size(block)) < 0:
+cdef int _set_key(HeapBuffer *key, const char *block, const BlockEntry *entry) noexcept nogil:
+    if heap_set(key, block_prefix(block), block_prefix_size(block)) < 0:
         return NO_MEMORY
-    return buffer_append(key, entry.suffix, entry.suffix_size)
+    return heap_append(key, entry.suffix, entry.suffix_size)
 
 
-cdef int _compare_cut(const Buffer *a, const Buffer *b, size_t limit) noexcept nogil:
+cdef int _compare_cut(const HeapBuffer *a, const HeapBuffer *b, size_t limit) noexcept nogil:
     return compare_keys(a.data, a.size if a.size < limit else limit, b.data, b.size if b.size < limit else limit)
 
 
@@ -69,16 +69,17 @@ cdef int _compare_cut(const Buffer *a, const Buffer *b, size_t limit) noexcept n
 # Checks that the top index has the last separator of the partition just walked.
 cdef int _check_top(Check *check) noexcept nogil:
     cdef TableReader *reader = check.reader
-    cdef Buffer top
+    cdef HeapBuffer top
     cdef BlockEntry entry
     cdef int status
-    memset(&top, 0, sizeof(Buffer))
+    memset(&top, 0, sizeof(HeapBuffer))
     block_entry(reader.top_index, check.partition_number - 1, &entry)
     status = _set_key(&top, reader.top_index, &entry)
     if status >= 0 and (entry.value_size != 4 or get_u32(entry.value) != check.partition_number - 1
                         or _compare_cut(&top, &check.separator, reader.footer.top_key_limit) != 0):
-        status = _damaged(check, "the top index does not agree with its partitions", reader.footer.top_index_offset)
-    buffer_free(&top)
+        status = _damaged_file(check, "the top index does not agree with its partitions",
+                               reader.footer.top_index_offset)
+    heap_free(&top)
     return status
 
 
@@ -102,7 +103,7 @@ cdef int _next_separator(Check *check, uint32_t *number) noexcept nogil:
         check.separator_index = 0
     block_entry(check.partition.data, check.separator_index, &entry)
     if entry.value_size != 4:
-        return _damaged(check, "an index entry has no block number", reader.offsets[reader.block_count])
+        return _damaged_file(check, "an index entry has no block number", reader.offsets[reader.block_count])
     number[0] = get_u32(entry.value)
     check.separator_index += 1
     status = _set_key(&check.separator, check.partition.data, &entry)
@@ -118,13 +119,13 @@ cdef int _check_separator(Check *check, uint32_t number) noexcept nogil:
     if (status == 0 or indexed_number != number or _compare_cut(&check.last_key, &check.separator, INDEX_KEY_BYTES) > 0
             or (number + 1 < check.reader.block_count
                 and _compare_cut(&check.separator, &check.key, INDEX_KEY_BYTES) > 0)):
-        return _damaged(check, "the index does not agree with a block", check.reader.offsets[number])
+        return _damaged_file(check, "the index does not agree with a block", check.reader.offsets[number])
     return OK
 
 
 # ---- fingerprints
 
-cdef bint _has_slot(const TableReader *reader, const Buffer *key, uint32_t number, uint32_t index) noexcept nogil:
+cdef bint _has_slot(const TableReader *reader, const HeapBuffer *key, uint32_t number, uint32_t index) noexcept nogil:
     cdef uint64_t hash_value = key_hash(key.data, key.size)
     cdef uint32_t bucket = home_bucket(hash_value, reader.bucket_count), walked, i
     cdef uint32_t expected = fingerprint_of(hash_value, reader.locator_bits) | (number << reader.index_bits) | index
@@ -161,7 +162,7 @@ cdef int _count_entry(Check *check, const BlockEntry *entry, uint64_t ts, uint64
         check.max_ts = ts
     if entry.kind == KIND_POINTER:
         if entry.value_size != VALUE_POINTER_BYTES:
-            return _damaged(check, "a value pointer has a wrong size", at)
+            return _damaged_file(check, "a value pointer has a wrong size", at)
         memcpy(&pointer, entry.value, sizeof(ValuePointer))
         check.value_log_bytes += VALUE_RECORD_HEADER_BYTES + <uint64_t> pointer.key_size + pointer.value_size
     return OK
@@ -178,19 +179,19 @@ cdef int _check_entry(Check *check, const char *block, uint32_t number, uint32_t
     if check.entry_count > 0:
         order = compare_keys(check.last_key.data, check.last_key.size, check.key.data, check.key.size)
         if order > 0 or (order == 0 and check.last_ts <= ts):
-            return _damaged(check, "entries are out of order", at)
+            return _damaged_file(check, "entries are out of order", at)
         if index == 0:
             status = _check_separator(check, number - 1)
-    elif buffer_set(&check.smallest, check.key.data, check.key.size) < 0:
+    elif heap_set(&check.smallest, check.key.data, check.key.size) < 0:
         return NO_MEMORY
     if status >= 0:
         status = _count_entry(check, &entry, ts, at)
     if status >= 0 and order != 0:
         check.key_count += 1
         if not _has_slot(check.reader, &check.key, number, index):
-            return _damaged(check, "the fingerprints do not lead to a key", at)
+            return _damaged_file(check, "the fingerprints do not lead to a key", at)
     check.last_ts = ts
-    return buffer_set(&check.last_key, check.key.data, check.key.size) if status >= 0 else status
+    return heap_set(&check.last_key, check.key.data, check.key.size) if status >= 0 else status
 
 
 cdef int _check_block(Check *check, uint32_t number) noexcept nogil:
@@ -200,7 +201,7 @@ cdef int _check_block(Check *check, uint32_t number) noexcept nogil:
     if status < 0:
         return status
     if (<BlockHeader *> frame.data).entry_count == 0:
-        status = _damaged(check, "a data block is empty", check.reader.offsets[number])
+        status = _damaged_file(check, "a data block is empty", check.reader.offsets[number])
     while status >= 0 and index < (<BlockHeader *> frame.data).entry_count:
         status = _check_entry(check, frame.data, number, index)
         index += 1
@@ -220,13 +221,14 @@ cdef int _check_table(Check *check) noexcept nogil:
     if status >= 0:
         status = _next_separator(check, &number)
         if status == 1:
-            status = _damaged(check, "the index has more entries than there are blocks", reader.footer.top_index_offset)
+            status = _damaged_file(check, "the index has more entries than there are blocks",
+                                   reader.footer.top_index_offset)
     if status < 0:
         return status
     if _used_slots(reader) != check.key_count:
-        return _damaged(check, "some fingerprints belong to no key", reader.footer.fingerprints_offset)
+        return _damaged_file(check, "some fingerprints belong to no key", reader.footer.fingerprints_offset)
     if reader.footer.entry_count != check.entry_count or reader.footer.key_count != check.key_count:
-        return _damaged(check, "the footer's counts are wrong", reader.footer.properties_offset)
+        return _damaged_file(check, "the footer's counts are wrong", reader.footer.properties_offset)
     return OK
 
 
@@ -330,10 +332,10 @@ cdef class TableFile:
             self._verify_properties(&check)
         finally:
             frame_release(check.partition)
-            buffer_free(&check.key)
-            buffer_free(&check.last_key)
-            buffer_free(&check.smallest)
-            buffer_free(&check.separator)
+            heap_free(&check.key)
+            heap_free(&check.last_key)
+            heap_free(&check.smallest)
+            heap_free(&check.separator)
 
     cdef int _verify_properties(self, const Check *check) except -1:
         tombstones = self.tombstones
@@ -353,7 +355,7 @@ cdef class TableFile:
         for name, value in expected.items():
             if properties.get(name) != value:
                 message = f"property {name} is wrong".encode()
-                raise_status(_damaged(check, PyBytes_AsString(message), self.reader.footer.properties_offset))
+                raise_status(_damaged_file(check, PyBytes_AsString(message), self.reader.footer.properties_offset))
         if sum(properties.get("value_files", {}).values()) != check.value_log_bytes:
-            raise_status(_damaged(check, "property value_files is wrong", self.reader.footer.properties_offset))
+            raise_status(_damaged_file(check, "property value_files is wrong", self.reader.footer.properties_offset))
         return 0

@@ -80,12 +80,12 @@ cdef inline uint32_t bits_for(uint64_t largest) noexcept nogil:
     return bits
 
 # A growing piece of memory.
-cdef struct Buffer:
+cdef struct HeapBuffer:
     char *data
     size_t size
     size_t capacity
 
-cdef inline int buffer_reserve(Buffer *buffer, size_t extra) noexcept nogil:
+cdef inline int heap_reserve(HeapBuffer *buffer, size_t extra) noexcept nogil:
     cdef size_t larger = buffer.size + extra
     cdef char *moved
     if larger <= buffer.capacity:
@@ -99,19 +99,19 @@ cdef inline int buffer_reserve(Buffer *buffer, size_t extra) noexcept nogil:
     buffer.capacity = larger
     return OK
 
-cdef inline int buffer_append(Buffer *buffer, const void *data, size_t size) noexcept nogil:
-    if buffer_reserve(buffer, size if size else 1) < 0:
+cdef inline int heap_append(HeapBuffer *buffer, const void *data, size_t size) noexcept nogil:
+    if heap_reserve(buffer, size if size else 1) < 0:
         return NO_MEMORY
     if size:
         memcpy(buffer.data + buffer.size, data, size)
         buffer.size += size
     return OK
 
-cdef inline int buffer_set(Buffer *buffer, const void *data, size_t size) noexcept nogil:
+cdef inline int heap_set(HeapBuffer *buffer, const void *data, size_t size) noexcept nogil:
     buffer.size = 0
-    return buffer_append(buffer, data, size)
+    return heap_append(buffer, data, size)
 
-cdef inline void buffer_free(Buffer *buffer) noexcept nogil:
+cdef inline void heap_free(HeapBuffer *buffer) noexcept nogil:
     free(buffer.data)
     buffer.data = NULL
     buffer.size = 0

@@ -9,7 +9,7 @@ from ...support.status cimport checked
 from ..value_log.values cimport ValuePointer
 from .block cimport KIND_DELETE, KIND_POINTER
 from .cursor cimport own_table_cursor
-from .format cimport Buffer, buffer_free, buffer_set
+from .format cimport HeapBuffer, heap_free, heap_set
 from .table cimport TableHandle
 
 cdef enum:
@@ -22,7 +22,7 @@ cdef struct Bucket:                  # of a histogram: what became obsolete afte
 
 
 cdef int count_versions(Cursor *source, Bucket *buckets, size_t count) noexcept nogil:
-    cdef Buffer key = Buffer(NULL, 0, 0)
+    cdef HeapBuffer key = HeapBuffer(NULL, 0, 0)
     cdef ValuePointer pointer
     cdef uint64_t newer_ts = 0, ended_ts
     cdef size_t at
@@ -32,7 +32,7 @@ cdef int count_versions(Cursor *source, Bucket *buckets, size_t count) noexcept 
             ended_ts = newer_ts
         else:
             ended_ts = source.ts if source.kind == KIND_DELETE else 0
-            status = buffer_set(&key, source.key, source.key_size)
+            status = heap_set(&key, source.key, source.key_size)
         at = count if ended_ts else 0
         while at and buckets[at - 1].ts >= ended_ts:
             at -= 1
@@ -44,7 +44,7 @@ cdef int count_versions(Cursor *source, Bucket *buckets, size_t count) noexcept 
         newer_ts = source.ts
         if status >= 0:
             status = source.next(source)
-    buffer_free(&key)
+    heap_free(&key)
     return status
 
 

@@ -78,7 +78,7 @@ cdef void _link(Table *table) noexcept nogil:
 
 
 # Removes the table from the ring of open tables, and hands its reader to the caller.
-cdef TableReader *_unlink(Table *table) noexcept nogil:
+cdef TableReader *_unlink_reader(Table *table) noexcept nogil:
     cdef TableCache *tables = table.owner
     cdef TableReader *reader = table.reader
     if tables.first_open == table:
@@ -97,7 +97,7 @@ cdef TableReader *_take_victim(TableCache *tables) noexcept nogil:
     while relaxed_u32(&tables.first_open.touched) != 0:
         set_relaxed_u32(&tables.first_open.touched, 0)
         tables.first_open = tables.first_open.next_open
-    return _unlink(tables.first_open)
+    return _unlink_reader(tables.first_open)
 
 
 cdef void _release_reader(void *reader) noexcept nogil:
@@ -207,7 +207,7 @@ cdef void _destroy(void *argument) noexcept nogil:
     cdef TableReader *reader = NULL
     mutex_lock(&table.owner.mutex)
     if table.reader != NULL:
-        reader = _unlink(table)
+        reader = _unlink_reader(table)
     mutex_unlock(&table.owner.mutex)
     reader_release(reader)
     if table.delete_on_free:
@@ -229,7 +229,7 @@ cdef void _release_frame(void *frame) noexcept nogil:
     frame_release(<Frame *> frame)
 
 
-cdef int _damaged(const Table *table, const char *message) noexcept nogil:
+cdef int _damaged_table(const Table *table, const char *message) noexcept nogil:
     return fail(CORRUPTION, message, table.path, <uint64_t> NO_OFFSET)
 
 
@@ -342,7 +342,7 @@ cdef int table_get(Table *table, const char *key, size_t key_size, uint64_t hash
             number = locator >> reader.index_bits
             index = locator & ((<uint32_t> 1 << reader.index_bits) - 1)
             if number >= reader.block_count:
-                return _damaged(table, "a fingerprint names a block that is not there")
+                return _damaged_table(table, "a fingerprint names a block that is not there")
             frame = <Frame *> load_ptr(<void **> &reader.frames[number])
             loaded = frame == NULL
             if loaded:
@@ -354,7 +354,7 @@ cdef int table_get(Table *table, const char *key, size_t key_size, uint64_t hash
             _prefetch_payload(reader, frame, index)
             frame_touch(frame)
             if index >= (<BlockHeader *> frame.data).entry_count:
-                return _damaged(table, "a fingerprint names an entry that is not there")
+                return _damaged_table(table, "a fingerprint names an entry that is not there")
             if _is_key(frame.data, index, key, key_size):
                 if table.max_ts <= snapshot or table.base_ts + block_ts(frame.data, index) <= snapshot:
                     return _answer(table, frame.data, index, out)

@@ -5,7 +5,7 @@ from libc.stddef cimport size_t
 from .block cimport BlockBuilder
 from ..cursors.cursor cimport RangeTombstone
 from ..disk.files cimport FileHandle, FileSystemHandle
-from .format cimport Buffer
+from .format cimport HeapBuffer
 
 cdef struct TableOptions:
     size_t block_bytes               # target size of a data block before compression
@@ -35,20 +35,20 @@ cdef struct SstWriter:
     TableOptions options
     BlockBuilder *block              # the data block being built; number = block_count
     BlockBuilder *index              # the index partition being built; number = index_block_count
-    Buffer output                    # stored pieces not yet written, at `written` in the file
+    HeapBuffer output                    # stored pieces not yet written, at `written` in the file
     uint64_t written
-    Buffer partitions                # stored index partitions: they follow the last data block
-    Buffer lengths                   # u32 each: stored size of each data block
-    Buffer partition_lengths
-    Buffer top_keys                  # size u32, bytes: last key of each partition
-    Buffer locations                 # the KeyLocation of each key's newest version
-    Buffer tombstones                # their section
-    Buffer last_key
-    Buffer last_separator
-    Buffer smallest
-    Buffer largest
-    Buffer value_files               # u64 each
-    Buffer value_file_bytes
+    HeapBuffer partitions                # stored index partitions: they follow the last data block
+    HeapBuffer lengths                   # u32 each: stored size of each data block
+    HeapBuffer partition_lengths
+    HeapBuffer top_keys                  # size u32, bytes: last key of each partition
+    HeapBuffer locations                 # the KeyLocation of each key's newest version
+    HeapBuffer tombstones                # their section
+    HeapBuffer last_key
+    HeapBuffer last_separator
+    HeapBuffer smallest
+    HeapBuffer largest
+    HeapBuffer value_files               # u64 each
+    HeapBuffer value_file_bytes
     uint64_t last_ts
     uint32_t block_count
     uint32_t index_block_count

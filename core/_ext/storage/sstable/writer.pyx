@@ -38,8 +38,8 @@ from .format cimport (BUCKET_SLOTS, FULL_LOCATOR_BITS, INDEX_KEY_BYTES, INDEX_PA
                       MAX_LOCATOR_BITS, MAX_STORED_RAW_BYTES, PROPERTY_DELETE_COUNT, PROPERTY_ENTRY_COUNT,
                       PROPERTY_KEY_COUNT, PROPERTY_LARGEST, PROPERTY_MAX_TS, PROPERTY_MIN_TS, PROPERTY_RAW_BYTES,
                       PROPERTY_SMALLEST, PROPERTY_TOMBSTONE_COUNT, PROPERTY_VALUE_FILES, PROPERTY_VALUE_LOG_BYTES,
-                      STORED_LZ4, STORED_PLAIN, STORED_TRAILER_BYTES, TABLE_FOOTER_BYTES, TABLE_FORMAT_VERSION, Buffer,
-                      TableFooter, bits_for, buffer_append, buffer_free, buffer_reserve, buffer_set, fingerprint_of,
+                      STORED_LZ4, STORED_PLAIN, STORED_TRAILER_BYTES, TABLE_FOOTER_BYTES, TABLE_FORMAT_VERSION, HeapBuffer,
+                      TableFooter, bits_for, heap_append, heap_free, heap_reserve, heap_set, fingerprint_of,
                       home_bucket)
 from ..value_log.values cimport VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, ValuePointer
 
@@ -64,7 +64,7 @@ cdef int sst_writer_open(FileSystemHandle *fs, const char *path, const TableOpti
     writer.summary.min_ts = UINT64_MAX
     writer.block = block_builder_new(options.block_bytes)
     writer.index = block_builder_new(INDEX_PARTITION_BYTES)
-    if writer.block == NULL or writer.index == NULL or buffer_reserve(&writer.output, 2 * WRITE_BYTES) < 0:
+    if writer.block == NULL or writer.index == NULL or heap_reserve(&writer.output, 2 * WRITE_BYTES) < 0:
         sst_writer_free(writer)
         return fail(NO_MEMORY, "no memory for a table writer", path, <uint64_t> NO_OFFSET)
     status = fs_open(fs, path, OPEN_CREATE, &writer.file)
@@ -81,19 +81,19 @@ cdef void sst_writer_free(SstWriter *writer) noexcept nogil:
     file_close(writer.file)
     block_builder_free(writer.block)
     block_builder_free(writer.index)
-    buffer_free(&writer.output)
-    buffer_free(&writer.partitions)
-    buffer_free(&writer.lengths)
-    buffer_free(&writer.partition_lengths)
-    buffer_free(&writer.top_keys)
-    buffer_free(&writer.locations)
-    buffer_free(&writer.tombstones)
-    buffer_free(&writer.last_key)
-    buffer_free(&writer.last_separator)
-    buffer_free(&writer.smallest)
-    buffer_free(&writer.largest)
-    buffer_free(&writer.value_files)
-    buffer_free(&writer.value_file_bytes)
+    heap_free(&writer.output)
+    heap_free(&writer.partitions)
+    heap_free(&writer.lengths)
+    heap_free(&writer.partition_lengths)
+    heap_free(&writer.top_keys)
+    heap_free(&writer.locations)
+    heap_free(&writer.tombstones)
+    heap_free(&writer.last_key)
+    heap_free(&writer.last_separator)
+    heap_free(&writer.smallest)
+    heap_free(&writer.largest)
+    heap_free(&writer.value_files)
+    heap_free(&writer.value_file_bytes)
     free(writer)
     count_death(TABLE_WRITER)
 
@@ -101,12 +101,12 @@ cdef void sst_writer_free(SstWriter *writer) noexcept nogil:
 # ---- stored pieces
 
 # Appends `raw` with its trailer to `out`; LZ4 only where it saves an eighth.
-cdef int _store(Buffer *out, const char *raw, size_t size, bint compress, uint32_t *stored_size) noexcept nogil:
+cdef int _store(HeapBuffer *out, const char *raw, size_t size, bint compress, uint32_t *stored_size) noexcept nogil:
     cdef int packed = 0
     cdef char *start
     if size > MAX_STORED_RAW_BYTES:
         return fail(TOO_LARGE, "a section of a table is too large", NULL, <uint64_t> NO_OFFSET)
-    if buffer_reserve(out, size + STORED_TRAILER_BYTES) < 0:
+    if heap_reserve(out, size + STORED_TRAILER_BYTES) < 0:
         return NO_MEMORY
     start = out.data + out.size
     if compress and size >= 32:
@@ -141,7 +141,7 @@ cdef inline uint64_t _position(const SstWriter *writer) noexcept nogil:
     return writer.written + writer.output.size
 
 
-cdef int _store_section(SstWriter *writer, const Buffer *section, bint compress) noexcept nogil:
+cdef int _store_section(SstWriter *writer, const HeapBuffer *section, bint compress) noexcept nogil:
     cdef uint32_t stored_size
     if _store(&writer.output, section.data, section.size, compress, &stored_size) < 0:
         return NO_MEMORY
@@ -156,9 +156,9 @@ cdef int _finish_partition(SstWriter *writer) noexcept nogil:
     cdef uint32_t stored_size = 0, key_size = <uint32_t> writer.last_separator.size
     if (block_builder_finish(writer.index, &raw, &size) < 0
             or _store(&writer.partitions, raw, size, writer.options.compress, &stored_size) < 0
-            or buffer_append(&writer.partition_lengths, &stored_size, 4) < 0
-            or buffer_append(&writer.top_keys, &key_size, 4) < 0
-            or buffer_append(&writer.top_keys, writer.last_separator.data, key_size) < 0):
+            or heap_append(&writer.partition_lengths, &stored_size, 4) < 0
+            or heap_append(&writer.top_keys, &key_size, 4) < 0
+            or heap_append(&writer.top_keys, writer.last_separator.data, key_size) < 0):
         return NO_MEMORY
     block_builder_reset(writer.index)
     writer.index_block_count += 1
@@ -178,7 +178,7 @@ cdef int _add_separator(SstWriter *writer, const char *key, size_t key_size) noe
         added = block_builder_add(writer.index, key, key_size, 0, KIND_PUT, <const char *> &number, 4)
     if added < 0:
         return added
-    return buffer_set(&writer.last_separator, key, key_size)
+    return heap_set(&writer.last_separator, key, key_size)
 
 
 cdef int _separate(SstWriter *writer, const char *following, size_t following_size) noexcept nogil:
@@ -247,7 +247,7 @@ cdef int _finish_block(SstWriter *writer) noexcept nogil:
     if status >= 0:
         status = _store(&writer.output, raw, size, writer.options.compress, &stored_size)
     if status >= 0:
-        status = buffer_append(&writer.lengths, &stored_size, 4)
+        status = heap_append(&writer.lengths, &stored_size, 4)
     if status < 0:
         return status
     block_builder_reset(writer.block)
@@ -273,8 +273,8 @@ cdef int _count_pointer(SstWriter *writer, const char *value, size_t value_size)
     i = 0
     while i < count and numbers[i] != pointer.file_number:
         i += 1
-    if i == count and (buffer_append(&writer.value_files, &pointer.file_number, 8) < 0
-                       or buffer_append(&writer.value_file_bytes, &zero, 8) < 0):
+    if i == count and (heap_append(&writer.value_files, &pointer.file_number, 8) < 0
+                       or heap_append(&writer.value_file_bytes, &zero, 8) < 0):
         return NO_MEMORY
     (<uint64_t *> writer.value_file_bytes.data)[i] += bytes_in_log
     writer.summary.value_log_bytes += bytes_in_log
@@ -310,8 +310,8 @@ cdef int sst_writer_add(SstWriter *writer, const char *key, size_t key_size, uin
     if added < 0:
         return added
     if order != 0:
-        if (buffer_reserve(&writer.locations, sizeof(KeyLocation)) < 0
-                or buffer_set(&writer.last_key, key, key_size) < 0):
+        if (heap_reserve(&writer.locations, sizeof(KeyLocation)) < 0
+                or heap_set(&writer.last_key, key, key_size) < 0):
             return NO_MEMORY
         location = <KeyLocation *> (writer.locations.data + writer.locations.size)
         location.hash_value = key_hash(key, key_size)
@@ -319,7 +319,7 @@ cdef int sst_writer_add(SstWriter *writer, const char *key, size_t key_size, uin
         location.index = block_builder_count(writer.block) - 1
         writer.locations.size += sizeof(KeyLocation)
         writer.summary.key_count += 1
-        if writer.summary.entry_count == 0 and buffer_set(&writer.smallest, key, key_size) < 0:
+        if writer.summary.entry_count == 0 and heap_set(&writer.smallest, key, key_size) < 0:
             return NO_MEMORY
     writer.last_ts = ts
     _include_ts(writer, ts)
@@ -331,10 +331,10 @@ cdef int sst_writer_add(SstWriter *writer, const char *key, size_t key_size, uin
 
 cdef int sst_writer_add_tombstone(SstWriter *writer, const RangeTombstone *tombstone) noexcept nogil:
     cdef char *p
-    cdef Buffer *section = &writer.tombstones
+    cdef HeapBuffer *section = &writer.tombstones
     if compare_keys(tombstone.start, tombstone.start_size, tombstone.stop, tombstone.stop_size) >= 0:
         return fail(INVALID, "a range tombstone covers nothing", writer.file.path, <uint64_t> NO_OFFSET)
-    if buffer_reserve(section, <size_t> tombstone.start_size + tombstone.stop_size + 18) < 0:
+    if heap_reserve(section, <size_t> tombstone.start_size + tombstone.stop_size + 18) < 0:
         return NO_MEMORY
     p = varint_put(section.data + section.size, tombstone.start_size)
     if tombstone.start_size:
@@ -381,11 +381,11 @@ cdef int _fill_buckets(SstWriter *writer, TableFooter *footer, uint32_t *buckets
 
 
 cdef int _store_fingerprints(SstWriter *writer, TableFooter *footer) noexcept nogil:
-    cdef Buffer section
+    cdef HeapBuffer section
     cdef uint32_t index_bits = 0
     cdef uint64_t bucket_count = (writer.summary.key_count + KEYS_PER_BUCKET - 1) // KEYS_PER_BUCKET
     cdef int status
-    memset(&section, 0, sizeof(Buffer))
+    memset(&section, 0, sizeof(HeapBuffer))
     if bucket_count == 0:
         bucket_count = 1
     if bucket_count * BUCKET_SLOTS * 4 > MAX_STORED_RAW_BYTES:
@@ -393,24 +393,24 @@ cdef int _store_fingerprints(SstWriter *writer, TableFooter *footer) noexcept no
     footer.bucket_count = <uint32_t> bucket_count
     footer.locator_bits = <uint8_t> _locator_bits(writer, &index_bits)
     footer.index_bits = <uint8_t> index_bits
-    if buffer_reserve(&section, bucket_count * BUCKET_SLOTS * 4) < 0:
+    if heap_reserve(&section, bucket_count * BUCKET_SLOTS * 4) < 0:
         return NO_MEMORY
     section.size = bucket_count * BUCKET_SLOTS * 4
     memset(section.data, 0, section.size)
     _fill_buckets(writer, footer, <uint32_t *> section.data)
     status = _store_section(writer, &section, False)
-    buffer_free(&section)
+    heap_free(&section)
     return status
 
 
 cdef int _store_lengths(SstWriter *writer) noexcept nogil:
-    cdef Buffer section
+    cdef HeapBuffer section
     cdef uint32_t i, length
     cdef uint32_t total = writer.block_count + writer.index_block_count
     cdef char *p
     cdef int status
-    memset(&section, 0, sizeof(Buffer))
-    if buffer_reserve(&section, <size_t> total * 5 + 1) < 0:
+    memset(&section, 0, sizeof(HeapBuffer))
+    if heap_reserve(&section, <size_t> total * 5 + 1) < 0:
         return NO_MEMORY
     p = section.data
     for i in range(total):
@@ -421,27 +421,27 @@ cdef int _store_lengths(SstWriter *writer) noexcept nogil:
         p = varint_put(p, length)
     section.size = p - section.data
     status = _store_section(writer, &section, writer.options.compress)
-    buffer_free(&section)
+    heap_free(&section)
     return status
 
 
-cdef int _put_property(Buffer *section, uint16_t tag, const void *data, size_t size) noexcept nogil:
+cdef int _put_property(HeapBuffer *section, uint16_t tag, const void *data, size_t size) noexcept nogil:
     cdef char head[6]
     put_u16(head, tag)
     put_u32(head + 2, <uint32_t> size)
-    if buffer_append(section, head, 6) < 0:
+    if heap_append(section, head, 6) < 0:
         return NO_MEMORY
-    return buffer_append(section, data, size)
+    return heap_append(section, data, size)
 
 
-cdef int _put_properties(Buffer *section, const TableSummary *summary) noexcept nogil:
-    cdef Buffer files
+cdef int _put_properties(HeapBuffer *section, const TableSummary *summary) noexcept nogil:
+    cdef HeapBuffer files
     cdef uint32_t i
     cdef int status = OK
-    memset(&files, 0, sizeof(Buffer))
+    memset(&files, 0, sizeof(HeapBuffer))
     for i in range(summary.value_file_count):
-        if (buffer_append(&files, &summary.value_files[i], 8) < 0
-                or buffer_append(&files, &summary.value_file_bytes[i], 8) < 0):
+        if (heap_append(&files, &summary.value_files[i], 8) < 0
+                or heap_append(&files, &summary.value_file_bytes[i], 8) < 0):
             status = NO_MEMORY
     if (status < 0
             or _put_property(section, PROPERTY_ENTRY_COUNT, &summary.entry_count, 8) < 0
@@ -456,7 +456,7 @@ cdef int _put_properties(Buffer *section, const TableSummary *summary) noexcept 
             or _put_property(section, PROPERTY_LARGEST, summary.largest, summary.largest_size) < 0
             or _put_property(section, PROPERTY_VALUE_FILES, files.data, files.size) < 0):
         status = NO_MEMORY
-    buffer_free(&files)
+    heap_free(&files)
     return status
 
 
@@ -470,11 +470,11 @@ cdef int _include_tombstone_bounds(SstWriter *writer) noexcept nogil:
     while p < end:
         p = varint_get(p, end, &start_size)
         if not bounded or compare_keys(p, start_size, writer.smallest.data, writer.smallest.size) < 0:
-            if buffer_set(&writer.smallest, p, start_size) < 0:
+            if heap_set(&writer.smallest, p, start_size) < 0:
                 return NO_MEMORY
         p = varint_get(p + start_size, end, &stop_size)
         if not bounded or compare_keys(p, stop_size, writer.largest.data, writer.largest.size) > 0:
-            if buffer_set(&writer.largest, p, stop_size) < 0:
+            if heap_set(&writer.largest, p, stop_size) < 0:
                 return NO_MEMORY
         bounded = True
         p += stop_size + 8
@@ -485,8 +485,8 @@ cdef int _summarise(SstWriter *writer) noexcept nogil:
     cdef TableSummary *summary = &writer.summary
     if summary.min_ts == UINT64_MAX:
         summary.min_ts = summary.max_ts          # an empty table
-    if (buffer_set(&writer.largest, writer.last_key.data, writer.last_key.size) < 0
-            or _include_tombstone_bounds(writer) < 0 or buffer_reserve(&writer.smallest, 1) < 0):
+    if (heap_set(&writer.largest, writer.last_key.data, writer.last_key.size) < 0
+            or _include_tombstone_bounds(writer) < 0 or heap_reserve(&writer.smallest, 1) < 0):
         return NO_MEMORY
     summary.smallest = writer.smallest.data
     summary.smallest_size = <uint32_t> writer.smallest.size
@@ -499,13 +499,13 @@ cdef int _summarise(SstWriter *writer) noexcept nogil:
 
 
 cdef int _store_properties(SstWriter *writer) noexcept nogil:
-    cdef Buffer section
+    cdef HeapBuffer section
     cdef int status
-    memset(&section, 0, sizeof(Buffer))
+    memset(&section, 0, sizeof(HeapBuffer))
     status = _put_properties(&section, &writer.summary)
     if status >= 0:
         status = _store_section(writer, &section, writer.options.compress)
-    buffer_free(&section)
+    heap_free(&section)
     return status
 
 
@@ -518,7 +518,7 @@ cdef int _finish_blocks(SstWriter *writer) noexcept nogil:
         if status >= 0:
             status = _finish_partition(writer)
     if status >= 0:
-        status = buffer_append(&writer.output, writer.partitions.data, writer.partitions.size)
+        status = heap_append(&writer.output, writer.partitions.data, writer.partitions.size)
     return status
 
 
@@ -552,7 +552,7 @@ cdef int sst_writer_finish(SstWriter *writer, TableSummary *summary) noexcept no
     footer.format_version = TABLE_FORMAT_VERSION
     footer.crc = crc32c(0, &footer, TABLE_FOOTER_BYTES - 12)
     memcpy(footer.magic, b"PHANTTBL", 8)
-    if buffer_append(&writer.output, &footer, TABLE_FOOTER_BYTES) < 0:
+    if heap_append(&writer.output, &footer, TABLE_FOOTER_BYTES) < 0:
         return NO_MEMORY
     status = _flush(writer)
     if status >= 0 and not writer.is_temporary:

@@ -25,7 +25,7 @@ from ...codec.keys cimport Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, input_clos
 from ..concurrency.own_rows cimport own_rows_cursor
 from ...support.platform cimport add_u64
 from ...support.status cimport INVALID, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
-from ..sstable.format cimport Buffer, buffer_free, buffer_set
+from ..sstable.format cimport HeapBuffer, heap_free, heap_set
 from ..sstable.writer cimport (TableOptions, TableSummary, SstWriter, summary_dict, sst_writer_add,
                                sst_writer_finish, sst_writer_free, sst_writer_open, sst_writer_size)
 from .transaction cimport TransactionCore
@@ -60,7 +60,7 @@ cdef class IngestWriter:
     cdef TableOptions options
     cdef uint64_t target_bytes
     cdef Output *outputs             # [partition_count]
-    cdef Buffer last_key             # internal; empty before the first pair
+    cdef HeapBuffer last_key             # internal; empty before the first pair
     cdef list _paths                 # of all tables, finished or not
     cdef uint32_t _value_turn
     cdef int64_t _growth             # full_disk.pxd
@@ -82,7 +82,7 @@ cdef class IngestWriter:
         if self.outputs != NULL:
             self.close()
         free(self.outputs)
-        buffer_free(&self.last_key)
+        heap_free(&self.last_key)
 
     @property
     def last(self):
@@ -128,7 +128,7 @@ cdef class IngestWriter:
             status = sst_writer_add(output.writer, internal_key.data, internal_key.size, 0, kind, value_bytes.data,
                                     value_bytes.size)
             if status >= 0:
-                status = buffer_set(&self.last_key, internal_key.data, internal_key.size)
+                status = heap_set(&self.last_key, internal_key.data, internal_key.size)
             if status < 0:
                 raise_status(status)
             if self.first is None:
@@ -185,7 +185,7 @@ cdef class IngestWriter:
             status = sst_writer_add(output.writer, source.key, source.key_size, 0, source.kind, source.value,
                                     source.value_size)
             if status >= 0:
-                status = buffer_set(&self.last_key, source.key, source.key_size)
+                status = heap_set(&self.last_key, source.key, source.key_size)
             count += 1
             self._growth += growth_of(source.kind, source.key)
             if status >= 0:

@@ -15,7 +15,7 @@ from ..hashing cimport key_hash, prefix_of_hash
 from ...codec.keys cimport PREFIX_BYTES
 from ..shards cimport TABLES_PREFIX
 from ...support.status cimport CONFLICT, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail
-from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
+from ..sstable.format cimport HeapBuffer, heap_free, heap_reserve
 from ..concurrency.read_set cimport (READ_VALUE, READ_WRITTEN, ReadKey, ReadSet, read_set_add_key, read_set_filter,
                                      read_set_free, read_set_new)
 from ..concurrency.write_set cimport WriteSet, undone_interval, write_set_cursor, write_set_get, write_set_tombstones
@@ -29,7 +29,7 @@ cdef struct Parts:                   # a walk over the writes after a mark
     bint skips_tables
     Cursor *source
     int moved                        # the result of the source's last move
-    Buffer part
+    HeapBuffer part
 
 
 cdef inline uint32_t _hash_prefix_of(const char *key, size_t key_size) noexcept nogil:
@@ -40,10 +40,10 @@ cdef inline bint _counts(const WriteSet *writes, uint64_t mark, uint64_t sequenc
     return sequence > mark and undone_interval(writes.undone, writes.undone_count, sequence) == 0
 
 
-cdef int _add(Buffer *out, int kind, const char *key, size_t key_size, const char *stop,
+cdef int _add(HeapBuffer *out, int kind, const char *key, size_t key_size, const char *stop,
               size_t stop_size) noexcept nogil:
     cdef size_t size = operation_size(key_size, stop_size)
-    if buffer_reserve(out, size) < 0:
+    if heap_reserve(out, size) < 0:
         return fail(NO_MEMORY, "validation", NULL, <uint64_t> NO_OFFSET)
     operation_put(out.data + out.size, kind, 0 if kind == KIND_RANGE_DELETE else _hash_prefix_of(key, key_size), key,
                   key_size, stop, stop_size)
@@ -85,12 +85,12 @@ cdef int _next_part(Parts *parts) noexcept nogil:
 cdef void _end_parts(Parts *parts) noexcept nogil:
     if parts.source != NULL:
         parts.source.free(parts.source)
-    buffer_free(&parts.part)
+    heap_free(&parts.part)
 
 
 cdef int validate_and_lock_spilled(Engine engine, WriteSet *writes, uint64_t mark,
                                    Validation *validation) noexcept nogil:
-    cdef Parts parts = Parts(writes, mark, False, NULL, 0, Buffer(NULL, 0, 0))
+    cdef Parts parts = Parts(writes, mark, False, NULL, 0, HeapBuffer(NULL, 0, 0))
     cdef ReadSet *no_reads = read_set_new(0, 0)
     cdef ErrorDetail conflict
     cdef int status = _first_part(&parts) if no_reads != NULL else NO_MEMORY
@@ -115,7 +115,7 @@ cdef int validate_and_lock_spilled(Engine engine, WriteSet *writes, uint64_t mar
 
 
 cdef int check_locked(Engine engine, WriteSet *writes, Validation *validation) noexcept nogil:
-    cdef Parts parts = Parts(writes, 0, True, NULL, 0, Buffer(NULL, 0, 0))
+    cdef Parts parts = Parts(writes, 0, True, NULL, 0, HeapBuffer(NULL, 0, 0))
     cdef int status = _first_part(&parts) or engine.check_writes(validation, parts.part.data, parts.part.size)
     validation.reads = NULL
     while status == 0 and parts.moved == 1 and validation.written_keys:

@@ -23,7 +23,7 @@ import os
 
 from libc.stdint cimport UINT64_MAX, uint32_t, uint64_t
 from libc.stddef cimport size_t
-from libc.stdlib cimport calloc, free, realloc
+from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy
 
 from ..sstable.block cimport KIND_DELETE, KIND_POINTER
@@ -566,14 +566,7 @@ cdef inline void sst_writer_free_if(SstWriter *writer) noexcept nogil:
         sst_writer_free(writer)
 
 
-cdef void *_allocate(size_t size) except NULL:
-    cdef void *memory = calloc(1, size + 1)
-    if memory == NULL:
-        raise MemoryError
-    return memory
-
-
-cdef list _copy_tombstones(const RangeTombstone *tombstones, uint32_t count):
+cdef list _tombstone_list(const RangeTombstone *tombstones, uint32_t count):
     cdef uint32_t i
     return [(tombstones[i].start[:tombstones[i].start_size], tombstones[i].stop[:tombstones[i].stop_size],
              tombstones[i].ts) for i in range(count)]
@@ -585,13 +578,13 @@ def _source_tombstones(source):
     cdef TableHandle table
     if isinstance(source, MemtableHandle):
         memtable = source
-        return _copy_tombstones(<RangeTombstone *> load_ptr(<void **> &memtable.memtable.tombstones),
+        return _tombstone_list(<RangeTombstone *> load_ptr(<void **> &memtable.memtable.tombstones),
                                 load_u32(&memtable.memtable.tombstone_count))
     if not isinstance(source, list):
         raise TypeError(f"a source is a MemtableHandle or a list of TableHandle, not {type(source).__name__}")
     tombstones = []
     for table in source:
-        tombstones += _copy_tombstones(table.table.tombstones, table.table.tombstone_count)
+        tombstones += _tombstone_list(table.table.tombstones, table.table.tombstone_count)
     return tombstones
 
 

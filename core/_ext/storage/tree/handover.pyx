@@ -20,19 +20,19 @@ from ...support.platform cimport load_ptr
 from ...support.status cimport OK
 from ..sstable.table cimport Table, TableHandle, TableReader
 from ..sstable.cursor cimport tables_cursor
-from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
+from ..sstable.format cimport HeapBuffer, heap_free, heap_reserve
 
 
 cdef enum:
     KEYS_OF_A_BLOCK = 5              # a block of a sparse table covers several of the new ones
 
 
-cdef int _seek_entry(Cursor *cursor, const char *block, uint32_t index, Buffer *key) noexcept nogil:
+cdef int _seek_entry(Cursor *cursor, const char *block, uint32_t index, HeapBuffer *key) noexcept nogil:
     cdef size_t prefix_size = block_prefix_size(block)
     cdef BlockEntry entry
     cdef int status
     block_entry(block, index, &entry)
-    status = buffer_reserve(key, prefix_size + entry.suffix_size)
+    status = heap_reserve(key, prefix_size + entry.suffix_size)
     if status < 0:
         return status
     memcpy(key.data, block_prefix(block), prefix_size)
@@ -41,7 +41,8 @@ cdef int _seek_entry(Cursor *cursor, const char *block, uint32_t index, Buffer *
 
 
 # The caller holds references to the table and the cursor; the guard keeps the table's reader alive.
-cdef int _hand_over_block(Table *table, uint32_t number, Cursor *cursor, Buffer *key, bint *has_block) noexcept nogil:
+cdef int _hand_over_block(Table *table, uint32_t number, Cursor *cursor, HeapBuffer *key,
+                          bint *has_block) noexcept nogil:
     cdef uint32_t token = guard_enter(table.owner.guard)
     cdef TableReader *reader = <TableReader *> load_ptr(<void **> &table.reader)
     cdef Frame *frame = NULL
@@ -69,7 +70,7 @@ def hand_over(TableHandle replaced not None, list outputs not None):
     cdef Table **tables = <Table **> malloc((len(outputs) + 1) * sizeof(Table *))
     cdef TableHandle handle
     cdef Cursor *cursor
-    cdef Buffer key
+    cdef HeapBuffer key
     cdef uint32_t number = 0
     cdef size_t count = 0
     cdef bint has_block = True
@@ -88,5 +89,5 @@ def hand_over(TableHandle replaced not None, list outputs not None):
             number += 1
         if cursor != NULL:
             cursor.free(cursor)
-        buffer_free(&key)
+        heap_free(&key)
         free(tables)

@@ -6,16 +6,16 @@ from libc.stdint cimport uint32_t
 from .between cimport line_t
 from .messages cimport Answer, Request
 from phantomdb.core._ext.support.platform cimport mutex_t
-from phantomdb.core._ext.storage.sstable.format cimport Buffer
+from phantomdb.core._ext.storage.sstable.format cimport HeapBuffer
 from phantomdb.core._ext.storage.concurrency.read_set cimport ReadSet
 
 cdef struct Channel:
     line_t line
     bint is_busy
-    Buffer reads                     # of the next request
+    HeapBuffer reads                     # of the next request
     ReadSet *decoded                 # NULL, or room to decode them
     Answer answer
-    Buffer body                      # of the answer
+    HeapBuffer body                      # of the answer
     Channel *next
 
 cdef class Channels:

@@ -7,7 +7,7 @@ from posix.unistd cimport _exit, close
 from .between cimport line_await, line_end, line_free, line_offer, line_receive, line_send
 from phantomdb.core._ext.support.platform cimport (load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
                                                    store_u32)
-from phantomdb.core._ext.storage.sstable.format cimport buffer_free, buffer_reserve
+from phantomdb.core._ext.storage.sstable.format cimport heap_free, heap_reserve
 from phantomdb.core._ext.support.status cimport (CLOSED, NO_MEMORY, NO_OFFSET, RAISED, ErrorDetail, error_detail, fail,
                                                  fail_errno)
 from phantomdb.core._ext.support.status import keep_raised
@@ -21,8 +21,8 @@ cdef enum:
 cdef void channel_free(Channel *channel) noexcept nogil:
     line_free(&channel.line)
     close(channel.line.socket)
-    buffer_free(&channel.reads)
-    buffer_free(&channel.body)
+    heap_free(&channel.reads)
+    heap_free(&channel.body)
     read_set_free(channel.decoded)
     free(channel)
 
@@ -85,9 +85,9 @@ cdef class Channels:
         cdef size_t idle_count = 0
         channel.reads.size = 0
         if channel.reads.capacity > KEPT_BYTES:
-            buffer_free(&channel.reads)
+            heap_free(&channel.reads)
         if channel.body.capacity > KEPT_BYTES:
-            buffer_free(&channel.body)
+            heap_free(&channel.body)
         mutex_lock(&self.mutex)
         while link[0] != channel:
             idle_count += not link[0].is_busy
@@ -130,7 +130,7 @@ cdef class Channels:
         if not line_receive(&channel.line, &channel.answer, sizeof(Answer), sizeof(Answer)):
             return self.end_all(lost)
         size = channel.answer.body_size
-        if size and (buffer_reserve(&channel.body, size + 8) < 0
+        if size and (heap_reserve(&channel.body, size + 8) < 0
                      or not line_receive(&channel.line, channel.body.data, size, size)):
             return self.end_all(lost)
         channel.body.size = size

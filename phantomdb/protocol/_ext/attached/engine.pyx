@@ -32,7 +32,7 @@ from phantomdb.core._ext.support.platform cimport (add_u32, full_fence, load_u32
                                                    store_ptr, store_u32, store_u64, sub_u32)
 from phantomdb.core._ext.storage.engine.quorum cimport quorum_new
 from phantomdb.core._ext.storage.shards cimport Sharding, note_rule
-from phantomdb.core._ext.storage.sstable.format cimport Buffer, buffer_append, buffer_free
+from phantomdb.core._ext.storage.sstable.format cimport HeapBuffer, heap_append, heap_free
 from phantomdb.core._ext.support.status cimport (BUSY, CLOSED, COMMIT_UNKNOWN, CONFLICT, NO_MEMORY, NO_OFFSET, RAISED,
                                                  error_detail, fail, fail_errno, raise_status)
 from phantomdb.core._ext.support.status import keep_raised
@@ -44,7 +44,6 @@ from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCor
 from phantomdb.core._ext.storage.tree.view cimport View, view_release, view_retain
 from phantomdb.core._ext.storage.value_log.values cimport value_log_remove
 
-cdef size_t NO_LIMIT = <size_t> 1 << 40
 
 cdef struct BorrowedView:            # the owner keeps its files until this process has no reader of it
     View *view
@@ -195,13 +194,13 @@ cdef class AttachedEngine(Engine):
     cdef int fetch_view(self) noexcept nogil:
         cdef Channel *channel = self.view_channel
         cdef Request request = request_of(VIEW, NULL, NULL)
-        cdef Buffer known = Buffer(NULL, 0, 0)
+        cdef HeapBuffer known = HeapBuffer(NULL, 0, 0)
         cdef View *old = self.view
         cdef Head head
         cdef int status = (list_known(old, &known)
                            or self.channels.send(channel, &request, known.data, known.size, CLOSED)
                            or self.channels.receive(channel, CLOSED))
-        buffer_free(&known)
+        heap_free(&known)
         if status < 0:
             return status
         cdef BorrowedView *borrowed = <BorrowedView *> malloc(sizeof(BorrowedView))
@@ -267,7 +266,7 @@ cdef class AttachedEngine(Engine):
         if max(dead.start.size, dead.stop.size) > GAP_KEY_BYTES or not mutex_trylock(&self.view_mutex):
             return
         request.argument = dead.snapshot
-        if (buffer_append(&channel.reads, dead.start.data, dead.start.size) == 0
+        if (heap_append(&channel.reads, dead.start.data, dead.start.size) == 0
                 and self.channels.send(channel, &request, dead.stop.data, dead.stop.size, CLOSED) == 0):
             self.channels.receive(channel, CLOSED)
         channel.reads.size = 0
@@ -299,7 +298,7 @@ cdef class AttachedEngine(Engine):
     def needs(self):
         """(a timestamp, the open snapshots before it, the serial of the newest view, those of all views in use): what
         the owner must keep for this engine. One thread at a time may call it, and must tell the owner."""
-        cdef Buffer snapshots = Buffer(NULL, 0, 0), serials = Buffer(NULL, 0, 0)
+        cdef HeapBuffer snapshots = HeapBuffer(NULL, 0, 0), serials = HeapBuffer(NULL, 0, 0)
         cdef BorrowedView *borrowed
         cdef uint64_t since
         cdef int status
@@ -308,13 +307,13 @@ cdef class AttachedEngine(Engine):
             mutex_lock(&self.snapshot_mutex)
             since = load_u64(&self.visible_ts)
             store_u64(&self.kept_ts, since)
-            status = status or buffer_append(&snapshots, self.snapshots, self.snapshot_count * sizeof(uint64_t))
+            status = status or heap_append(&snapshots, self.snapshots, self.snapshot_count * sizeof(uint64_t))
             mutex_unlock(&self.snapshot_mutex)
             mutex_lock(&self.view_mutex)
             self.drop_unread_views()
             borrowed = self.views
             while borrowed != NULL:
-                status = status or buffer_append(&serials, &borrowed.serial, sizeof(uint64_t))
+                status = status or heap_append(&serials, &borrowed.serial, sizeof(uint64_t))
                 borrowed = borrowed.next
             mutex_unlock(&self.view_mutex)
         try:
@@ -323,8 +322,8 @@ cdef class AttachedEngine(Engine):
             views = numbers_of(&serials)
             return since, sorted({ts for ts in numbers_of(&snapshots) if ts < since}), views[0], views
         finally:
-            buffer_free(&snapshots)
-            buffer_free(&serials)
+            heap_free(&snapshots)
+            heap_free(&serials)
 
     def forget_value_file(self, uint64_t number):
         """Closes a value file that the owner has removed, so that its space is freed."""
@@ -518,7 +517,7 @@ cdef class AttachedEngine(Engine):
                 self.channels.give_back(channel)
 
 
-cdef list numbers_of(const Buffer *buffer):
+cdef list numbers_of(const HeapBuffer *buffer):
     return [(<const uint64_t *> buffer.data)[i] for i in range(buffer.size // sizeof(uint64_t))]
 
 

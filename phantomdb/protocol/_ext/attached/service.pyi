@@ -42,7 +42,7 @@ class Attachment:
         """Returns function(core), while the owner's transaction `core` has the intents of a worker's. With `ends`
         they are released if the function returns."""
 
-def add_reads(core: TransactionCore, reads: bytes, joined_flags: int) -> None:
+def add_remote_reads(core: TransactionCore, reads: bytes, joined_flags: int) -> None:
     """Adds a batch of a worker's reads to a transaction of the owner."""
 
 def add_writes(core: TransactionCore, writes: bytes) -> None:

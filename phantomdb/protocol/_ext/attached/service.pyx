@@ -29,7 +29,7 @@ from phantomdb.core._ext.support.platform cimport (add_u32, load_u32, load_u64, 
 from phantomdb.core._ext.storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_localise
 from phantomdb.core._ext.storage.shards cimport LATE_PREFIX, RULES_PREFIX
 from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
-from phantomdb.core._ext.storage.sstable.format cimport Buffer, buffer_append, buffer_free, buffer_reserve
+from phantomdb.core._ext.storage.sstable.format cimport HeapBuffer, heap_append, heap_free, heap_reserve
 from phantomdb.core._ext.support.status cimport (BUSY, COMMIT_UNKNOWN, IO_ERROR, NO_MEMORY, NO_OFFSET, ErrorDetail,
                                                  error_detail, fail, raise_status)
 from phantomdb.core._ext.storage.concurrency.intents cimport Intents, intents_holder, intents_lock
@@ -43,7 +43,7 @@ cdef list io_observers               # a C variable, which the import sets
 from phantomdb.core._ext.support.status import io_observers
 
 cdef enum:
-    KEPT_BYTES = 65536               # of a channel's buffers between two requests
+    IDLE_BYTES = 65536               # of a channel's buffers between two requests
     BUSY_TRIES = 3                   # of a commit that must not wait, but may queue for the commit lock
 
 cdef size_t NO_LIMIT = <size_t> 1 << 40
@@ -54,18 +54,18 @@ cdef struct LentView:                # the worker may read its files
     uint64_t serial
     LentView *next
 
-cdef struct Channel:
+cdef struct ServedChannel:
     line_t line
     Request request
     const char *data                 # of the request
-    Buffer received
+    HeapBuffer received
     ReadSet *reads
     Answer answer
-    Buffer body                      # of the answer
-    Buffer descriptors               # (int) that follow it
+    HeapBuffer body                      # of the answer
+    HeapBuffer descriptors               # (int) that follow it
 
 
-cdef int no_memory() noexcept nogil:
+cdef int no_memory_to_serve() noexcept nogil:
     return fail(NO_MEMORY, "a worker's request", NULL, <uint64_t> NO_OFFSET)
 
 
@@ -92,12 +92,12 @@ cdef int check_writes(SharingEngine engine, const char *p, size_t size, bint is_
     return has_large
 
 
-cdef bint receive(Channel *channel) noexcept nogil:
+cdef bint receive(ServedChannel *channel) noexcept nogil:
     """False: the channel has ended, or makes no sense any more."""
-    cdef Buffer *received = &channel.received
+    cdef HeapBuffer *received = &channel.received
     cdef size_t size
     received.size = 0
-    if buffer_reserve(received, KEPT_BYTES) < 0:
+    if heap_reserve(received, IDLE_BYTES) < 0:
         return False
     received.size = line_receive(&channel.line, received.data, sizeof(Request), received.capacity)
     if received.size == 0:
@@ -106,7 +106,7 @@ cdef bint receive(Channel *channel) noexcept nogil:
     if max(channel.request.reads_size, channel.request.data_size) > PART_BYTES_MAX:
         return False
     size = sizeof(Request) + channel.request.reads_size + channel.request.data_size
-    if received.size > size or buffer_reserve(received, size - received.size + 8) < 0:      # keys are read in words
+    if received.size > size or heap_reserve(received, size - received.size + 8) < 0:      # keys are read in words
         return False
     channel.data = received.data + sizeof(Request) + channel.request.reads_size
     size -= received.size
@@ -121,7 +121,7 @@ cdef void report_io_error() noexcept with gil:
         observe(message, path or None, detail.errno_value or None)
 
 
-cdef bint answer(Channel *channel, int status) noexcept nogil:
+cdef bint answer(ServedChannel *channel, int status) noexcept nogil:
     cdef const int *descriptors = <const int *> channel.descriptors.data
     cdef const void *body = channel.body.data
     cdef size_t i
@@ -137,10 +137,10 @@ cdef bint answer(Channel *channel, int status) noexcept nogil:
         close(descriptors[i])
     error_detail().status = 0
     channel.body.size = channel.descriptors.size = 0
-    if channel.body.capacity > KEPT_BYTES:
-        buffer_free(&channel.body)
-    if channel.received.capacity > 2 * KEPT_BYTES:
-        buffer_free(&channel.received)
+    if channel.body.capacity > IDLE_BYTES:
+        heap_free(&channel.body)
+    if channel.received.capacity > 2 * IDLE_BYTES:
+        heap_free(&channel.received)
     return is_sent
 
 
@@ -170,9 +170,9 @@ cdef class Attachment:
 
     def serve(self, int socket):
         """Answers the requests of one channel until it ends."""
-        cdef Channel channel
+        cdef ServedChannel channel
         cdef bint is_open
-        memset(&channel, 0, sizeof(Channel))
+        memset(&channel, 0, sizeof(ServedChannel))
         with nogil:
             is_open = line_accept(&channel.line, socket)
             while is_open and not load_u32(&self.is_stopped):
@@ -180,9 +180,9 @@ cdef class Attachment:
                     is_open = receive(&channel) and answer(&channel, self.run(&channel))
             line_end(&channel.line)
             line_free(&channel.line)
-        buffer_free(&channel.received)
-        buffer_free(&channel.body)
-        buffer_free(&channel.descriptors)
+        heap_free(&channel.received)
+        heap_free(&channel.body)
+        heap_free(&channel.descriptors)
         read_set_free(channel.reads)
 
     def stop(self):
@@ -250,7 +250,7 @@ cdef class Attachment:
 
     # ---------------------------------------------------------------- requests
 
-    cdef int run(self, Channel *channel) noexcept nogil:
+    cdef int run(self, ServedChannel *channel) noexcept nogil:
         cdef const Request *request = &channel.request
         cdef Holder *holder = NULL
         cdef int status
@@ -271,7 +271,7 @@ cdef class Attachment:
         if request.handle:
             holder = self.holders.use(self.worker, request, request.kind != RELEASE)
             if holder == NULL:
-                return 0 if request.kind == RELEASE else no_memory()
+                return 0 if request.kind == RELEASE else no_memory_to_serve()
         elif request.kind != COMMIT and request.kind != CHECK_WRITES:
             return malformed()
         status = 0 if request.kind == RELEASE else self.run_with(channel, holder.intents if holder != NULL else NULL)
@@ -283,7 +283,7 @@ cdef class Attachment:
             self.holders.done(holder)
         return status
 
-    cdef int run_with(self, Channel *channel, Intents *own) noexcept nogil:
+    cdef int run_with(self, ServedChannel *channel, Intents *own) noexcept nogil:
         """The requests of a transaction."""
         cdef const Request *request = &channel.request
         cdef Validation validation
@@ -297,7 +297,7 @@ cdef class Attachment:
             read_set_free(channel.reads)
             channel.reads = read_set_new(NO_LIMIT, NO_LIMIT)
             if channel.reads == NULL:
-                return no_memory()
+                return no_memory_to_serve()
         status = decode_reads(channel.reads, channel.data - request.reads_size, request.reads_size,
                               request.joined_flags)
         if status < 0:
@@ -313,11 +313,11 @@ cdef class Attachment:
             return self.engine.add_intents(own, channel.reads, channel.data, request.data_size)
         return malformed()
 
-    cdef int commit(self, Channel *channel, Validation *validation, bint has_large) noexcept nogil:
+    cdef int commit(self, ServedChannel *channel, Validation *validation, bint has_large) noexcept nogil:
         cdef bint may_wait = (channel.request.flags & MAY_WAIT) != 0, has_values = False
         cdef const char *payload = channel.data
         cdef size_t size = channel.request.data_size
-        cdef Buffer stored = Buffer(NULL, 0, 0)
+        cdef HeapBuffer stored = HeapBuffer(NULL, 0, 0)
         cdef uint64_t ts = 0, end_lsn = 0
         cdef uint32_t turn = 0
         cdef int status = 0
@@ -334,7 +334,7 @@ cdef class Attachment:
             payload, size = stored.data + ENTRY_HEADER_BYTES, stored.size - ENTRY_HEADER_BYTES
         status = status or self.log_writes(payload, size, validation, may_wait, &ts, &end_lsn)
         self.engine.end_values(turn)
-        buffer_free(&stored)
+        heap_free(&stored)
         channel.answer.value = ts
         if status < 0 or self.engine.durability != DURABILITY_COMMIT:
             return status
@@ -377,7 +377,7 @@ cdef class Attachment:
         self.holders.end_visible()
         return status
 
-    cdef int lock_key(self, Channel *channel, Intents *own) noexcept nogil:
+    cdef int lock_key(self, ServedChannel *channel, Intents *own) noexcept nogil:
         cdef uint64_t mode = channel.request.argument
         cdef int status
         if not is_key_size(channel.request.data_size) or mode not in (1, 2, 4, 8):
@@ -389,7 +389,7 @@ cdef class Attachment:
         mutex_unlock(&self.engine.commit_mutex)
         return status
 
-    cdef int find_holder(self, Channel *channel) noexcept nogil:
+    cdef int find_holder(self, ServedChannel *channel) noexcept nogil:
         mutex_lock(&self.engine.commit_mutex)
         cdef const Intents *own = self.engine.intents
         while own != NULL and own.number != channel.request.number:
@@ -398,7 +398,7 @@ cdef class Attachment:
         mutex_unlock(&self.engine.commit_mutex)
         return 0
 
-    cdef int learn_gap(self, Channel *channel) noexcept nogil:
+    cdef int learn_gap(self, ServedChannel *channel) noexcept nogil:
         """The bounds take the places of reads and data."""
         cdef DeadKeys dead
         memset(&dead, 0, sizeof(DeadKeys))
@@ -411,10 +411,10 @@ cdef class Attachment:
         self.engine.learn_gap(&dead)
         return 0
 
-    cdef int lend_view(self, Channel *channel) noexcept nogil:
+    cdef int lend_view(self, ServedChannel *channel) noexcept nogil:
         cdef LentView *lent = <LentView *> malloc(sizeof(LentView))
         if lent == NULL:
-            return no_memory()
+            return no_memory_to_serve()
         cdef int status = describe_view(self.engine, channel.data, channel.request.data_size, &channel.body,
                                         &channel.descriptors, &lent.view)
         if status < 0:
@@ -430,16 +430,16 @@ cdef class Attachment:
         lent.serial, lent.next, self.views = self.last_serial, self.views, lent
         mutex_unlock(&self.mutex)
 
-    cdef int call(self, Channel *channel) noexcept with gil:
+    cdef int call(self, ServedChannel *channel) noexcept with gil:
         cdef bytes body
         try:
             body = self.on_call(PyBytes_FromStringAndSize(channel.data, channel.request.data_size))
         except Exception:
             return malformed()
-        return buffer_append(&channel.body, <const char *> body, len(body))
+        return heap_append(&channel.body, <const char *> body, len(body))
 
 
-def add_reads(TransactionCore core not None, bytes reads not None, uint64_t joined_flags):
+def add_remote_reads(TransactionCore core not None, bytes reads not None, uint64_t joined_flags):
     """Adds a batch of a worker's reads to a transaction of the owner."""
     cdef int status = decode_reads(core.reads, reads, len(reads), joined_flags)
     if status < 0:

@@ -13,7 +13,7 @@ from libc.stddef cimport size_t
 from .sharing cimport SharingEngine
 from phantomdb.core._ext.storage.engine.engine cimport Engine
 from phantomdb.core._ext.storage.shards cimport Sharding
-from phantomdb.core._ext.storage.sstable.format cimport Buffer
+from phantomdb.core._ext.storage.sstable.format cimport HeapBuffer
 from phantomdb.core._ext.storage.tree.view cimport View
 
 cdef struct Head:
@@ -23,9 +23,9 @@ cdef struct Head:
 
 # The owner's side. Appends the current view to `out`, and to `descriptors` copies (int) that the caller must send and
 # close, also after a failure. `view` gets a reference.
-cdef int describe_view(SharingEngine engine, const char *known, size_t known_size, Buffer *out, Buffer *descriptors,
-                       View **view) noexcept nogil
+cdef int describe_view(SharingEngine engine, const char *known, size_t known_size, HeapBuffer *out,
+                       HeapBuffer *descriptors, View **view) noexcept nogil
 # The worker's side: the request, and the view of the answer. Descriptors are taken from `socket`.
-cdef int list_known(const View *view, Buffer *out) noexcept nogil
+cdef int list_known(const View *view, HeapBuffer *out) noexcept nogil
 cdef int build_view(Engine engine, const char *directory, const char *body, int socket, Head *head,
                     View **out) noexcept nogil

@@ -13,7 +13,7 @@ from phantomdb.core._ext.storage.cursors.cursor cimport KEY_SLACK_BYTES, RangeTo
 from phantomdb.core._ext.storage.memtable.memtable cimport (MEMTABLE_MAX_HEIGHT, Memtable, memtable_add_tombstone,
                                                             memtable_new, memtable_release, memtable_retain)
 from phantomdb.core._ext.support.platform cimport load_ptr, load_u32, load_u64, mutex_lock, mutex_unlock, store_u64
-from phantomdb.core._ext.storage.sstable.format cimport buffer_append, buffer_free
+from phantomdb.core._ext.storage.sstable.format cimport heap_append, heap_free
 from phantomdb.core._ext.storage.sstable.table cimport Table, table_new, table_retain
 from phantomdb.core._ext.support.status cimport INVALID, NO_MEMORY, NO_OFFSET, fail, fail_errno
 from phantomdb.core._ext.storage.tree.view cimport (Level, Partition, view_gather_tombstones, view_new, view_release,
@@ -67,19 +67,19 @@ cdef inline uint64_t *serial_of(Memtable *memtable) noexcept nogil:
 
 # -------------------------------------------------------------------- the owner
 
-cdef int add_tombstones(Buffer *out, const RangeTombstone *tombstones, size_t first, size_t count) noexcept nogil:
+cdef int add_tombstones(HeapBuffer *out, const RangeTombstone *tombstones, size_t first, size_t count) noexcept nogil:
     cdef TombstoneEntry entry
     cdef size_t i
     cdef int status = 0
     for i in range(first, count):
         entry = TombstoneEntry(tombstones[i].ts, tombstones[i].start_size, tombstones[i].stop_size)
-        status = (status or buffer_append(out, &entry, sizeof(entry))
-                  or buffer_append(out, tombstones[i].start, entry.start_size)
-                  or buffer_append(out, tombstones[i].stop, entry.stop_size))
+        status = (status or heap_append(out, &entry, sizeof(entry))
+                  or heap_append(out, tombstones[i].start, entry.start_size)
+                  or heap_append(out, tombstones[i].stop, entry.stop_size))
     return status
 
 
-cdef int add_tables(Buffer *out, Table **tables, size_t count) noexcept nogil:
+cdef int add_tables(HeapBuffer *out, Table **tables, size_t count) noexcept nogil:
     cdef const Table *table
     cdef TableEntry entry
     cdef size_t i, j
@@ -90,15 +90,15 @@ cdef int add_tables(Buffer *out, Table **tables, size_t count) noexcept nogil:
                            table.smallest_size, table.largest_size, table.tombstone_count, 0)
         for j in range(table.tombstone_count):
             entry.tombstone_bytes += table.tombstones[j].start_size + table.tombstones[j].stop_size
-        status = (status or buffer_append(out, &entry, sizeof(entry))
-                  or buffer_append(out, table.smallest, table.smallest_size)
-                  or buffer_append(out, table.largest, table.largest_size)
+        status = (status or heap_append(out, &entry, sizeof(entry))
+                  or heap_append(out, table.smallest, table.smallest_size)
+                  or heap_append(out, table.largest, table.largest_size)
                   or add_tombstones(out, table.tombstones, 0, table.tombstone_count))
     return status
 
 
 cdef int add_memtable(const SharedMemtable *shared, Memtable *memtable, const char *known, size_t known_size,
-                      Buffer *out, Buffer *descriptors) noexcept nogil:
+                      HeapBuffer *out, HeapBuffer *descriptors) noexcept nogil:
     cdef uint64_t count = load_u32(&memtable.tombstone_count)
     cdef Known found = Known(0, 0)
     cdef MemtableEntry entry
@@ -115,18 +115,18 @@ cdef int add_memtable(const SharedMemtable *shared, Memtable *memtable, const ch
         found.tombstone_count, copy = 0, fcntl(shared.descriptor, F_DUPFD_CLOEXEC, 3)
         if copy < 0:
             return fail_errno(errno, "a descriptor of a memtable", NULL)
-        if buffer_append(descriptors, &copy, sizeof(copy)) < 0:
+        if heap_append(descriptors, &copy, sizeof(copy)) < 0:
             close(copy)
             return NO_MEMORY
     found.tombstone_count = min(found.tombstone_count, count)
     entry = MemtableEntry(shared.serial, memtable.capacity, load_u64(&memtable.max_ts), load_u64(&memtable.entry_count),
                           count - found.tombstone_count)
-    return buffer_append(out, &entry, sizeof(entry)) or add_tombstones(
+    return heap_append(out, &entry, sizeof(entry)) or add_tombstones(
         out, <RangeTombstone *> load_ptr(<void **> &memtable.tombstones), found.tombstone_count, count)
 
 
-cdef int describe_view(SharingEngine engine, const char *known, size_t known_size, Buffer *out, Buffer *descriptors,
-                       View **view) noexcept nogil:
+cdef int describe_view(SharingEngine engine, const char *known, size_t known_size, HeapBuffer *out,
+                       HeapBuffer *descriptors, View **view) noexcept nogil:
     cdef const Partition *partition
     cdef Head head
     cdef Counts counts
@@ -138,17 +138,17 @@ cdef int describe_view(SharingEngine engine, const char *known, size_t known_siz
     # The number is read before the tombstones and rules, and the floor after the view: each then covers what it must.
     head.view_number = load_u64(&engine.page.view_number)
     head.gc_floor_ts, head.sharding = load_u64(&engine.gc_floor_ts), (<Sharding *> engine.sharding)[0]
-    status = buffer_append(out, &head, sizeof(head))
+    status = heap_append(out, &head, sizeof(head))
     for i in range(view[0].partition_count):
         partition = &view[0].partitions[i]
         counts = Counts(partition.memtable_count, partition.level0_count, partition.level_count)
-        status = status or buffer_append(out, &counts, sizeof(counts))
+        status = status or heap_append(out, &counts, sizeof(counts))
         for j in range(partition.memtable_count):
             status = status or add_memtable(engine.shared, partition.memtables[j], known, known_size, out, descriptors)
         status = status or add_tables(out, partition.level0, partition.level0_count)
         for j in range(partition.level_count):
             count = partition.levels[j].count
-            status = (status or buffer_append(out, &count, sizeof(count))
+            status = (status or heap_append(out, &count, sizeof(count))
                       or add_tables(out, partition.levels[j].tables, count))
     mutex_unlock(&engine.sharing_mutex)
     if status < 0:
@@ -158,7 +158,7 @@ cdef int describe_view(SharingEngine engine, const char *known, size_t known_siz
 
 # -------------------------------------------------------------------- the worker
 
-cdef int list_known(const View *view, Buffer *out) noexcept nogil:
+cdef int list_known(const View *view, HeapBuffer *out) noexcept nogil:
     cdef Memtable *memtable
     cdef Known known
     cdef uint32_t i, j
@@ -167,7 +167,7 @@ cdef int list_known(const View *view, Buffer *out) noexcept nogil:
         for j in range(view.partitions[i].memtable_count):
             memtable = view.partitions[i].memtables[j]
             known = Known(serial_of(memtable)[0], memtable.tombstone_count)
-            status = status or buffer_append(out, &known, sizeof(known))
+            status = status or heap_append(out, &known, sizeof(known))
     return status
 
 
@@ -175,7 +175,7 @@ cdef struct Source:
     const char *next                 # of the answer
     int socket
     const char *directory
-    Buffer tables                    # those of the old view (Table *), by number
+    HeapBuffer tables                    # those of the old view (Table *), by number
 
 
 cdef inline const char *take(Source *source, void *out, size_t size) noexcept nogil:
@@ -192,15 +192,15 @@ cdef int by_number(const void *first, const void *second) noexcept nogil:
     return (a > b) - (a < b)
 
 
-cdef int list_tables(const View *view, Buffer *out) noexcept nogil:
+cdef int list_tables(const View *view, HeapBuffer *out) noexcept nogil:
     cdef const Partition *partition
     cdef uint32_t i, j
-    cdef int status = buffer_append(out, NULL, 0)
+    cdef int status = heap_append(out, NULL, 0)
     for i in range(view.partition_count):
         partition = &view.partitions[i]
-        status = status or buffer_append(out, partition.level0, partition.level0_count * sizeof(Table *))
+        status = status or heap_append(out, partition.level0, partition.level0_count * sizeof(Table *))
         for j in range(partition.level_count):
-            status = status or buffer_append(out, partition.levels[j].tables,
+            status = status or heap_append(out, partition.levels[j].tables,
                                              partition.levels[j].count * sizeof(Table *))
     if status == 0:
         qsort(out.data, out.size // sizeof(Table *), sizeof(Table *), by_number)
@@ -338,7 +338,7 @@ cdef int take_partition(Engine engine, Source *source, const Partition *old, Par
 
 cdef int build_view(Engine engine, const char *directory, const char *body, int socket, Head *head,
                     View **out) noexcept nogil:
-    cdef Source source = Source(body, socket, directory, Buffer(NULL, 0, 0))
+    cdef Source source = Source(body, socket, directory, HeapBuffer(NULL, 0, 0))
     cdef View *view = view_new(engine.partition_count)
     cdef uint32_t i
     cdef int status
@@ -349,7 +349,7 @@ cdef int build_view(Engine engine, const char *directory, const char *body, int 
     for i in range(view.partition_count):
         status = status or take_partition(engine, &source, &engine.view.partitions[i], &view.partitions[i])
     status = status or view_gather_tombstones(view)
-    buffer_free(&source.tables)
+    heap_free(&source.tables)
     if status < 0:
         view_release(view)
         return status

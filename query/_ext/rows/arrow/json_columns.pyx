@@ -11,7 +11,7 @@ from libc.string cimport memchr, memcmp
 
 from phantomdb.core._ext.support.status cimport checked, raise_status
 from ...text.json_parsing cimport string_append, text_to_document
-from ...text.json_text cimport MARK_START, Scan, next_part, scan_open
+from ...text.json_text cimport MARK_START, JsonScan, next_part, scan_open
 from phantomdb.core._ext.codec.document cimport (MAX_DOCUMENT_DEPTH, Container, container_find, container_open,
                                                  container_piece)
 from phantomdb.core._ext.codec.objects cimport float_text
@@ -216,7 +216,7 @@ cdef int _document_part(Bytes document, Bytes step, Reach reach, Buffer *out) no
 
 cdef int _text_part(Bytes document, Bytes step, Reach reach, Buffer *out) noexcept nogil:
     """The last value of a key counts."""
-    cdef Scan scan
+    cdef JsonScan scan
     cdef Bytes value = Bytes(NULL, 0)
     cdef char first = scan_open(&scan, document.p, document.size)
     cdef int64_t index

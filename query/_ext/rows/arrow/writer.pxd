@@ -16,14 +16,14 @@ cdef struct Input:
 
 
 @cython.final
-cdef class ArrowColumn:
+cdef class ArrowInput:
     cdef int kind
     cdef int64_t count
     cdef tuple capsules              # which keep `input` alive
     cdef Input input
     cdef RowValues values
-    cdef ArrowColumn elements        # of arrays
-    cdef ArrowColumn scales          # of numerics that differ in theirs
+    cdef ArrowInput elements        # of arrays
+    cdef ArrowInput scales          # of numerics that differ in theirs
     cdef Buffer digits
     # These return False for NULL. The bytes of a value that is no array are there until the next call.
     cdef bint get(self, int64_t row, ValueBytes *value) except -1

@@ -12,18 +12,18 @@ from phantomdb.query._ext.rows.writing.write_rules import Operation
 def value_bytes(kind: int, values: list[object]) -> list[bytes | None]:
     """Values of one kind as a record holds them; None stays None."""
 
-class ArrowColumn:
+class ArrowInput:
     """The values of a column that encode_rows() would take, or of lists of the `elements`. With `scales`, each numeric
     has its own, or a larger one if its value needs that. A moment beyond Python's years raises DatetimeOutOfRange."""
 
     def __init__(
-        self, kind: int, column: pa.Array, elements: ArrowColumn | None = None, scales: pa.Array | None = None
+        self, kind: int, column: pa.Array, elements: ArrowInput | None = None, scales: pa.Array | None = None
     ) -> None: ...
     def __len__(self) -> int: ...
     def __getitem__(self, row: int) -> object: ...
 
 def python_values(kind: int, column: pa.Array, scales: pa.Array | None = None) -> list[object]:
-    """All values of an ArrowColumn."""
+    """All values of an ArrowInput."""
 
 def encode_rows(
     form: RowFormat,

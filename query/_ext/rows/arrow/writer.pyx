@@ -2,7 +2,7 @@
 
     Arrow buffers --> bytes of the values of one row --> RowFormat, ColumnIndex --> PackedPairs
                                                   \\-> RowWriter --> a transaction
-                                                  \\-> ArrowColumn: Python's values, or PostgreSQL's, for a result
+                                                  \\-> ArrowInput: Python's values, or PostgreSQL's, for a result
 
 No Python object is made for a value that is stored. The caller has converted and checked them; what Arrow has no form
 for comes as a binary column of value_bytes().
@@ -31,9 +31,6 @@ from ..writing.write_rules cimport Operation
 
 from phantomdb.core.errors import CorruptionError
 from phantomdb.query.errors import DatetimeOutOfRange
-
-cdef extern from *:
-    ctypedef unsigned long long uint128_t "unsigned __int128"
 
 cdef enum Form:
     BITS, INT16, INT32, INT64, FLOAT32, FLOAT64, DECIMAL128, BYTES, UUID_TEXT, LIST
@@ -102,7 +99,7 @@ cdef Input *open_inputs(RowFormat form, list capsules, int64_t row_count, RowVal
     return inputs
 
 
-cdef int put_decimal(const char *p, int scale, Buffer *out) noexcept nogil:
+cdef int put_stored_decimal(const char *p, int scale, Buffer *out) noexcept nogil:
     cdef int64_t low = <int64_t> get_u64(p), high = <int64_t> get_u64(p + 8)
     cdef char digits[DECIMAL_DIGITS]
     cdef uint128_t magnitude, rest
@@ -182,7 +179,7 @@ cdef int read_row(const Input *columns, uint32_t count, int64_t row, RowValues *
         elif column.form == FLOAT32:
             status = float_append(bytes, (<const float *> column.values)[at])
         else:
-            status = put_decimal(column.values + 16 * at, column.scale, bytes)
+            status = put_stored_decimal(column.values + 16 * at, column.scale, bytes)
         if status < 0:
             return status
         out.items[i].data, out.items[i].size = bytes.data + start, bytes.size - start
@@ -190,12 +187,12 @@ cdef int read_row(const Input *columns, uint32_t count, int64_t row, RowValues *
 
 
 @cython.final
-cdef class ArrowColumn:
-    def __cinit__(self, int kind, column, ArrowColumn elements=None, scales=None):
+cdef class ArrowInput:
+    def __cinit__(self, int kind, column, ArrowInput elements=None, scales=None):
         row_values_init(&self.values, 1)
         self.kind, self.count, self.capsules = kind, len(column), column.__arrow_c_array__()
         open_input(&self.input, self.capsules, kind, self.count, elements is not None)
-        self.elements, self.scales = elements, None if scales is None else ArrowColumn(VALUE_INT, scales)
+        self.elements, self.scales = elements, None if scales is None else ArrowInput(VALUE_INT, scales)
         if (elements is not None and self.input.form != LIST) or (scales is not None and kind != VALUE_DECIMAL):
             raise ValueError("only lists have elements, and only numerics have scales")
 
@@ -271,7 +268,7 @@ cdef class ArrowColumn:
 
 
 def python_values(int kind, column, scales=None):
-    cdef ArrowColumn source = ArrowColumn(kind, column, None, scales)
+    cdef ArrowInput source = ArrowInput(kind, column, None, scales)
     cdef int64_t row
     return [source.value(row) for row in range(source.count)]
 

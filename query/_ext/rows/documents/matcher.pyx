@@ -94,7 +94,7 @@ cdef int node_size(int operator) noexcept:
     return 4 if operator == OPERATOR_MOD or operator == OPERATOR_REGEX or operator == OPERATOR_BITS else 3
 
 
-cdef inline int damaged() noexcept nogil:
+cdef inline int damaged_value() noexcept nogil:
     return fail(CORRUPTION, "a document is damaged", NULL, <uint64_t> NO_OFFSET)
 
 
@@ -144,7 +144,7 @@ cdef int test_order(const Node *node, const char *p, size_t size) noexcept nogil
     class_ = document_class(<uint8_t> p[0])
     if class_ != node.value_class:
         if class_ < 0:
-            return damaged()
+            return damaged_value()
         if node.operator == OPERATOR_EQ or (node.value_class != CLASS_MIN_KEY and node.value_class != CLASS_MAX_KEY):
             return 0
         order = class_ - node.value_class
@@ -293,7 +293,7 @@ cdef int test_elements(const Node *node, const char *p, size_t size, int depth, 
     for i in range(container.piece_count):
         status = container_piece(&container, i, &piece, &piece_size)
         if status == 0 and piece_size == 0:
-            status = damaged()
+            status = damaged_value()
         if status < 0:
             return status
         if node.operator == OPERATOR_OBJECTS and is_scalar(<uint8_t> piece[0]):
@@ -312,7 +312,7 @@ cdef int test_value(const Node *node, const char *p, size_t size, int depth, int
     cdef int64_t number
     cdef int status
     if p != NULL and size == 0:
-        return damaged()
+        return damaged_value()
     if node.operator <= OPERATOR_GTE:
         return test_order(node, p, size)
     if node.operator == OPERATOR_IN:
@@ -375,13 +375,13 @@ cdef int walk_array(const Node *node, uint32_t step, const Container *array, int
     cdef uint64_t i
     cdef int status = 0
     if depth > MAX_DOCUMENT_DEPTH * 2:
-        return damaged()
+        return damaged_value()
     if count_work(node, array.piece_count) < 0:
         return MATCHER_RAISED
     for i in range(array.piece_count):
         status = container_piece(array, i, &piece, &piece_size)
         if status == 0 and piece_size == 0:
-            status = damaged()
+            status = damaged_value()
         if status == 0 and not is_scalar(<uint8_t> piece[0]):
             status = container_open(piece, piece_size, &inner)
             if status == 0 and inner.kind == VALUE_JSON:
@@ -408,7 +408,7 @@ cdef int walk(const Node *node, uint32_t step, const Container *start, const Sub
     cdef size_t size
     cdef int status
     if depth > MAX_DOCUMENT_DEPTH * 2:
-        return damaged()
+        return damaged_value()
     while True:
         name = &node.steps[step]
         if (subject != NULL and subject.id != NULL and name.name_size == 3 and memcmp(name.name, b"_id", 3) == 0):
@@ -429,7 +429,7 @@ cdef int walk(const Node *node, uint32_t step, const Container *start, const Sub
         if step == node.step_count:
             return test_leaf(node, p, size, depth, position)
         if size == 0:
-            return damaged()
+            return damaged_value()
         if is_scalar(<uint8_t> p[0]):
             return test_value(node, NULL, 0, depth, position)
         status = container_open(p, size, &container)

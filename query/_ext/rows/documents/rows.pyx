@@ -15,7 +15,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free
 
-from .. import row_reader as _row_reader
+from ..row_reader import STALE
 from phantomdb.core._ext.storage.sstable.block cimport KIND_PUT
 from phantomdb.core._ext.storage.engine.engine cimport Engine
 from phantomdb.core._ext.storage.hashing cimport key_hash
@@ -31,13 +31,9 @@ from .matcher cimport Subject, matcher_checked
 from ..row_reader cimport ROWS_PREFIX, ROW_STACK_BYTES, _RowKeys, _Rows, is_current, read_committed, read_own
 from ..writes cimport WrittenKeys, add, is_taken
 
-STALE = _row_reader.STALE
 COUNT = FORM_COUNT
 DOCUMENTS = FORM_DOCUMENTS
 ROWS = FORM_ROWS
-
-cdef enum:
-    STACK_BYTES = 256
 
 
 cdef inline int damaged(const char *message) noexcept nogil:

@@ -18,11 +18,10 @@ from .matcher cimport Matcher, Subject, matcher_checked, matcher_test
 from ..row_reader cimport ROW_STACK_BYTES, _RowKeys, _Rows, read_own
 
 cdef enum:
-    STACK_BYTES = 256
     MOST_BYTES = 1 << 20             # of encoded documents in one call; a single one may be larger
 
 
-cdef inline int damaged(const char *message) noexcept nogil:
+cdef inline int damaged_row(const char *message) noexcept nogil:
     return fail(CORRUPTION, message, NULL, <uint64_t> NO_OFFSET)
 
 
@@ -184,7 +183,7 @@ cdef class DocumentScan:
             if read_own(self.core, key, key_size, False, &record) == 0:
                 if self.may_be_outdated():
                     return 0
-                checked(damaged("an index leads to a document that is not there"))
+                checked(damaged_row("an index leads to a document that is not there"))
             checked(fields_of(record.data, record.size, &fields, &size))
             subject.position = -1
             if self.matcher is not None:

@@ -12,15 +12,9 @@ from libc.stdint cimport int64_t
 from posix.mman cimport MAP_FAILED, MAP_SHARED, PROT_READ, PROT_WRITE, mmap, munmap
 from posix.unistd cimport close, pread, pwrite
 
-from datetime import date, datetime
-from decimal import Decimal
 from importlib import import_module
 
 from phantomdb.core._ext.codec.numeric import Numeric
-
-cdef extern from "Python.h":
-    Py_ssize_t PyUnicode_GET_LENGTH(object text) noexcept
-    int PyUnicode_KIND(object text) noexcept
 
 cdef enum:
     WRITTEN_BYTES = 64 << 10         # at a time
@@ -30,7 +24,7 @@ cdef enum:
     MEASURED_DEPTH = 100
 
 cdef Py_ssize_t free_bytes = 1 << 20
-cdef object _date = date, _datetime = datetime, _Decimal = Decimal, _Numeric = Numeric
+cdef object _Numeric = Numeric
 
 
 def set_free_bytes(Py_ssize_t size):

@@ -50,7 +50,6 @@ cdef extern from "Python.h":
 
 cdef enum:
     MAX_KNOWN_PARENTS = 10000
-    KEY_STACK_BYTES = 256
 
 cdef bytes ROWS = bytes((ROWS_PREFIX,))
 

@@ -26,7 +26,7 @@ cdef object NO_SESSION = nullcontext()
 cdef object NEW_SPOOL = partial(Spool, "constraints")
 
 cdef enum:
-    FETCHED_ROWS = 2048              # children in groups that are asked for at once
+    FETCHED_CHILDREN = 2048              # children in groups that are asked for at once
 
 
 cdef inline Spool emptied(Spool items):
@@ -191,7 +191,7 @@ cdef dict combined(actions):
 
 def _fetched(RowWriter writer, items):
     """Yields the (row key, actions), after the groups have been asked for the rows of many."""
-    while batch := list(islice(items, FETCHED_ROWS)):
+    while batch := list(islice(items, FETCHED_CHILDREN)):
         keys = [writer.format.prefix + key for key, _ in batch if key is not None]
         writer.core.engine.routing.prefetch(keys, writer.core.snapshot_ts)
         yield from batch

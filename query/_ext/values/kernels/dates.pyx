@@ -542,7 +542,7 @@ ROMAN_MONTHS = ("I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI
 cdef int64_t[7] POWERS = [1, 10, 100, 1000, 10_000, 100_000, 1_000_000]
 
 
-cdef str padded(int64_t number, int columns):
+cdef str zero_padded(int64_t number, int columns):
     """With leading zeros; a minus counts as a column."""
     cdef char text[24]
     cdef int at = sizeof(text)
@@ -611,11 +611,11 @@ cdef class _Part:
         cdef int columns = self.columns, week
         if pattern == P_FRACTION:
             value = fields.microsecond // POWERS[6 - columns]
-            return padded(value, columns + (value < 0))
+            return zero_padded(value, columns + (value < 0))
         if pattern == P_THOUSANDS:
-            return f"{year // 1000},{padded(year % 1000, 3)}"
+            return f"{year // 1000},{zero_padded(year % 1000, 3)}"
         if pattern == P_QUARTER:
-            return padded((fields.month - 1) // 3 + 1, 0) if fields.month else ""
+            return zero_padded((fields.month - 1) // 3 + 1, 0) if fields.month else ""
         if pattern == P_DAY:
             value = fields.day
         elif pattern == P_HOUR12:
@@ -647,7 +647,7 @@ cdef class _Part:
                 value = week if pattern == P_ISO_WEEK else (week - 1) * 7 + weekday_of(days)
             else:
                 value = weekday_of(days) % 7 + 1 if pattern == P_WEEKDAY else weekday_of(days)
-        return padded(value, 0 if self.fills else columns)
+        return zero_padded(value, 0 if self.fills else columns)
 
     cdef str word(self, const Fields *fields, datetime in_own_zone):
         cdef Pattern pattern = self.pattern
@@ -669,8 +669,9 @@ cdef class _Part:
             return name if self.text == "TZ" else name.lower()
         offset = 0 if in_own_zone is None else length_of(in_own_zone.utcoffset()) // SECOND_MICROSECONDS
         seconds = llabs(offset)
-        minutes = padded(seconds % 3600 // 60, 2)
-        hours = ("-" if offset < 0 else "+") + padded(seconds // 3600, 0 if self.fills and pattern == P_OFFSET else 2)
+        minutes = zero_padded(seconds % 3600 // 60, 2)
+        hours = zero_padded(seconds // 3600, 0 if self.fills and pattern == P_OFFSET else 2)
+        hours = ("-" if offset < 0 else "+") + hours
         if pattern == P_OFFSET and seconds % 3600:
             return f"{hours}:{minutes}"
         return minutes if pattern == P_OFFSET_MINUTE else hours

@@ -29,7 +29,7 @@ cdef enum:
     INT_DIGITS_MAX = 4300            # Python takes long to make a longer int, and refuses to write it
 
 cdef object NULL_DOCUMENT = JSON_NULL, keeps_quotes = ContextVar("keeps_quotes", default=False)
-cdef object _Decimal = Decimal, write_numeric = cast_to_text(_NUMERIC)
+cdef object write_numeric = cast_to_text(_NUMERIC)
 
 
 cpdef object inner(object value):
@@ -131,7 +131,7 @@ def element_texts(document):
 def contains(document, part):
     if isinstance(document, list) and not is_container(part):
         return has_element(document, inner(part))
-    return has_part(inner(document), inner(part))
+    return contains_part(inner(document), inner(part))
 
 
 cdef bint is_equal(object document, object scalar) except -1:
@@ -143,12 +143,12 @@ cdef bint is_equal(object document, object scalar) except -1:
 cdef bint has_element(object items, object wanted) except -1:
     after_call(admitted(None))       # two arrays take as long as the product of their lengths
     for item in items:
-        if (is_container(item) and has_part(item, wanted)) if is_container(wanted) else is_equal(item, wanted):
+        if (is_container(item) and contains_part(item, wanted)) if is_container(wanted) else is_equal(item, wanted):
             return True
     return False
 
 
-cdef bint has_part(object document, object part) except -1:
+cdef bint contains_part(object document, object part) except -1:
     if not is_container(part):
         return is_equal(document, part)
     if not (isinstance(document, dict) if isinstance(part, dict) else isinstance(document, list)):
@@ -157,7 +157,7 @@ cdef bint has_part(object document, object part) except -1:
     try:
         if isinstance(part, dict):
             for key, wanted in part.items():
-                if key not in document or not has_part(document[key], wanted):
+                if key not in document or not contains_part(document[key], wanted):
                     return False
             return True
         if len(part) > FEW_ELEMENTS:                         # only those without an equal need a search
@@ -173,7 +173,7 @@ cdef bint has_part(object document, object part) except -1:
 
 # -------------------------------------------------------------------- changes
 
-def concatenate(a, b):
+def concatenate_documents(a, b):
     if isinstance(a, dict) and isinstance(b, dict):
         return a | b
     return [*(a if isinstance(a, list) else [inner(a)]), *(b if isinstance(b, list) else [inner(b)])]

@@ -16,8 +16,6 @@ from libc.stdlib cimport qsort
 
 from .distances cimport best_kernels, kernels_t
 
-cdef const kernels_t *kernels = best_kernels()
-
 
 cdef struct RankedCentre:
     float gap

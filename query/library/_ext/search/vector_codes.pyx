@@ -22,8 +22,6 @@ cdef enum:
     LEAST_BITS = 256                 # a shorter vector is filled with zeros: the error falls with the bits
     ROUNDS = 4
 
-cdef const kernels_t *kernels = best_kernels()
-
 
 cdef inline bytes zeros(size_t size):
     cdef bytes data = PyBytes_FromStringAndSize(NULL, size)

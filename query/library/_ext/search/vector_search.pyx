@@ -21,7 +21,6 @@ from .distances cimport (AHEAD_BYTES, BLOCK_CODES, TABLE_BYTES, best_kernels, fi
 from .vector_centres cimport Centres
 from .vector_codes cimport Codec, Piece
 
-cdef const kernels_t *kernels = best_kernels()
 cdef float ROUNDING = 4e-6           # of the terms of a bound: it must not pass the value that the operator computes
 
 
@@ -38,10 +37,6 @@ cdef class _Table:
     cdef terms_t terms
     cdef bytes sums                  # TABLE_BYTES for each byte of a code
     cdef float weight
-
-
-cdef inline float *floats_of(bytes data) noexcept:
-    return <float *> PyBytes_AS_STRING(data)
 
 
 cdef inline bint is_before(const Block *a, const Block *b) noexcept nogil:

@@ -6,7 +6,7 @@ from typing import final
 DEFAULT_WEIGHTS: tuple[float, ...]
 
 @final
-class Occurrences: ...
+class Matches: ...
 
 @final
 class Ranker:

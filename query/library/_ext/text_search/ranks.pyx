@@ -28,8 +28,6 @@ cdef enum:
 cdef enum:
     NEAR_MAX = 100                   # positions that are further apart count almost nothing
     STEPS_BETWEEN_CHECKS = 1 << 20
-    UNCHECKED_LEXEMES = 64           # that one prefix finds
-    UNCHECKED_ITEMS = 256            # of a query; with more, each rank begins with a check
     OCCURRENCES_MAX = 1 << 22        # about 200 MB
 
 DEFAULT_WEIGHTS = (0.1, 0.2, 0.4, 1.0)           # of D, C, B and A
@@ -47,7 +45,7 @@ cdef struct Lexeme:                  # of the query
     Entry latest                     # of the entries that it has been found as
     bint is_found
 
-cdef struct Occurrence:
+cdef struct Match:
     int position, weight, entry, item
 
 
@@ -116,16 +114,16 @@ cdef float with_pairs(float rank, const Entry *one, const Entry *other, const fl
     return rank
 
 
-cdef int compare_occurrences(const void *left_one, const void *right_one) noexcept nogil:
-    cdef const Occurrence *left = <const Occurrence *> left_one
-    cdef const Occurrence *right = <const Occurrence *> right_one
+cdef int compare_matches(const void *left_one, const void *right_one) noexcept nogil:
+    cdef const Match *left = <const Match *> left_one
+    cdef const Match *right = <const Match *> right_one
     return left.position - right.position or left.weight - right.weight or left.entry - right.entry
 
 
 @cython.final
-cdef class Occurrences:
+cdef class Matches:
     """The places at which a vector has a term of a query, in the order of their positions."""
-    cdef Occurrence *items
+    cdef Match *items
     cdef Py_ssize_t count, capacity
 
     def __dealloc__(self):
@@ -148,18 +146,18 @@ cdef class Occurrences:
                 entry = entry_at(vector, number)
                 if self.count + entry.count > OCCURRENCES_MAX:
                     raise OverflowError(f"the query has more than {<int> OCCURRENCES_MAX} occurrences to rank")
-                self.items = <Occurrence *> grown(self.items, &self.capacity, self.count + entry.count,
-                                                  sizeof(Occurrence))
+                self.items = <Match *> grown(self.items, &self.capacity, self.count + entry.count,
+                                                  sizeof(Match))
                 for at in range(entry.count):
                     position = position_at(&entry, at)
                     if term.weights >> (position >> WEIGHT_SHIFT) & 1:
-                        self.items[self.count] = Occurrence(position & POSITION_MAX, position >> WEIGHT_SHIFT, number,
+                        self.items[self.count] = Match(position & POSITION_MAX, position >> WEIGHT_SHIFT, number,
                                                             index)
                         self.count += 1
         if self.count:
-            qsort(self.items, self.count, sizeof(Occurrence), compare_occurrences)
+            qsort(self.items, self.count, sizeof(Match), compare_matches)
         for index in range(self.count):          # a place that several terms share counts once
-            if not kept or compare_occurrences(self.items + index, self.items + kept - 1):
+            if not kept or compare_matches(self.items + index, self.items + kept - 1):
                 self.items[kept] = self.items[index]
                 kept += 1
             matcher.add_hit(self.items[index].item, kept - 1, self.items[index].position)
@@ -251,7 +249,7 @@ cdef class Ranker:
     def by_covers(self, bytes vector not None, bytes query not None, int normalization=0, tuple weights=None):
         """ts_rank_cd()"""
         cdef WindowMatcher matcher = WindowMatcher.__new__(WindowMatcher, query)
-        cdef Occurrences found = Occurrences.__new__(Occurrences)
+        cdef Matches found = Matches.__new__(Matches)
         cdef Vector opened
         cdef float of_weight[4]
         cdef double rank = 0, inverses, middle, previous_middle = 0, inverse_distances = 0

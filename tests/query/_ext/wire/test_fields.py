@@ -268,7 +268,7 @@ def test_binary_rows_may_cross_blocks_and_be_damaged(seed, tmp_path, monkeypatch
 
 def test_offsets_outside_the_texts_are_refused():
     reader = reader_of(NUMERIC, False)
-    assert reader.code == field_reader.NUMERIC
+    assert reader.code == field_reader.READ_NUMERIC
     for ends in (0, 2), (-1, 1), (1, 0), (0,):
         with pytest.raises(ValueError, match="do not fit"):
             reader.stored(memoryview(struct.pack(f"{len(ends)}i", *ends)).cast("i"), b"1", b"\1")
