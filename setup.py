@@ -1,4 +1,7 @@
-"""Builds the extensions: the .pyx files of the folders named _ext. All else about the package is in pyproject.toml.
+"""Builds the extensions. All else about the package is in pyproject.toml.
+
+An extension is a folder whose __init__.pyx includes the folder's other files: Cython generates much support code for
+each module, and Python pays for each file that it loads.
 
 An extension is compiled into build/release/extensions, and copied from there into a wheel or beside its source, so that
 one compilation serves both. Contents decide whether it is up to date, not times: pip installs a new copy of Cython for
@@ -14,6 +17,7 @@ Environment, all optional:
 from __future__ import annotations
 
 import contextlib
+import copy
 import functools
 import gc
 import hashlib
@@ -34,19 +38,8 @@ from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
 from setuptools.command.build_py import build_py
 
-# Through the links, as Python sees them.
-PACKAGES = (
-    "core",
-    "query",
-    "query/library",
-    "cluster",
-    "protocol",
-    "files",
-    "frontends/graphql",
-    "frontends/postgres",
-    "frontends/sql",
-)
-SOURCES = tuple(Path("phantomdb", package, "_ext") for package in PACKAGES)
+# With the links, which rglob() does not follow, so that the names are those that Python sees.
+ROOTS = Path("phantomdb"), *(path for path in Path("phantomdb").iterdir() if path.is_symlink())
 PROBES = "phantomdb.core._ext.storage.probes."  # for tests: left out of wheels
 SHARED = "phantomdb._cython"  # Cython's support code, once for all extensions
 JOBS = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
@@ -94,9 +87,8 @@ else:
 # Only the loops of search gain from -O3. The rest waits for memory or calls Python: at -O2 it takes half as long
 # again to compile, and runs about 2 % faster.
 SEARCH = "phantomdb.query.library._ext.search."
-KERNELS = SEARCH + "vector_", SEARCH + "bm25", SEARCH + "postings"
 # What the engine does for each key is many small functions, which only -O2 inlines.
-STEPS = tuple(f"phantomdb.core._ext.storage.{name}" for name in ("cursors.", "sstable.", "memtable.", "tree.view"))
+STEPS = tuple(f"phantomdb.core._ext.storage.{name}." for name in ("cursors", "engine", "memtable", "sstable", "tree"))
 SAME_FLOATS = ["-ffp-contract=off", "-fno-math-errno"]  # every processor gives the same bytes: see distances.h
 LINK = ["-pthread"]
 if SANITIZER:
@@ -106,14 +98,14 @@ COLLECT_AFTER = 1_000_000  # objects; with Python's default, Cython spends a qua
 
 
 def sources(pattern: str) -> list[Path]:
-    return sorted(path for folder in SOURCES for path in folder.rglob(pattern))
+    return sorted(path for root in ROOTS for path in root.rglob(pattern))
 
 
 def extensions() -> list[Extension]:
     """The headers of support/ serve all extensions, and any other header those in its folder."""
     headers = sources("*.h")
-    common = [header for header in headers if header.parent == SOURCES[0] / "support"]
-    files = {SHARED: [], **{".".join(path.with_suffix("").parts): [str(path)] for path in sources("*.pyx")}}
+    common = [header for header in headers if header.parent == Path("phantomdb/core/_ext/support")]
+    files = {SHARED: [], **{".".join(path.with_suffix("").parts): [str(path)] for path in sources("__init__.pyx")}}
     return [
         Extension(
             name,
@@ -121,7 +113,7 @@ def extensions() -> list[Extension]:
             depends=sorted(map(str, used)),
             include_dirs=sorted({str(header.parent) for header in used}),
             extra_compile_args=COMPILE
-            + (["-O3"] if name.startswith(KERNELS) and not CHECKED else [])
+            + (["-O3"] if name.startswith(SEARCH) and not CHECKED else [])
             + (["-O2"] if name.startswith(STEPS) and not CHECKED else [])
             + (SAME_FLOATS if name.startswith(SEARCH) else []),
             extra_link_args=LINK,
@@ -230,16 +222,16 @@ class BuildExtensions(build_ext):
     def _copy_to(self, folder: Path) -> None:
         for extension in self.extensions:
             name = self.get_ext_filename(extension.name)
-            compiled, copy = COMPILED / name, folder / name
-            if not copy.exists() or copy.read_bytes() != compiled.read_bytes():
-                copy.parent.mkdir(parents=True, exist_ok=True)
-                copy.unlink(missing_ok=True)  # a running program keeps the file that it has loaded
-                shutil.copy(compiled, copy)
+            compiled, target = COMPILED / name, folder / name
+            if not target.exists() or target.read_bytes() != compiled.read_bytes():
+                target.parent.mkdir(parents=True, exist_ok=True)
+                target.unlink(missing_ok=True)  # a running program keeps the file that it has loaded
+                shutil.copy(compiled, target)
 
     def _remove_leftovers(self) -> None:
         """Removes what was made of sources that have moved or gone: it could still be imported."""
         names = tuple(extension.name for extension in self.extensions)
-        for path in (*BUILD.rglob("*.c"), *BUILD.rglob("*.so"), *sources("*.so"), *Path("phantomdb").glob("*.so")):
+        for path in (*BUILD.rglob("*.c"), *BUILD.rglob("*.so"), *sources("*.so")):
             if not ".".join((*path.parent.parts, path.name.partition(".")[0])).endswith(names):
                 path.unlink()
 
@@ -286,10 +278,13 @@ class BuildExtensions(build_ext):
             quiet=True,
             shared_utility_qualified_name=SHARED,
         )
+        modules = [copy.copy(extension) for extension in stale]
+        for module in modules:  # or its classes would name a module that pickle cannot import
+            module.name = module.name.removesuffix(".__init__")
         pool = ProcessPoolExecutor(jobs, initializer=gc.set_threshold, initargs=(COLLECT_AFTER,))
         with captured_stderr() as output, pool:
             try:
-                for extension, (translated,) in zip(stale, pool.map(translate, stale), strict=True):
+                for extension, (translated,) in zip(stale, pool.map(translate, modules), strict=True):
                     extension.sources = translated.sources
                     progress.advance(1)
             except CompileError as error:

@@ -10,7 +10,7 @@ from itertools import count
 import zmq
 from zmq.utils.monitor import recv_monitor_message
 
-from phantomdb.cluster._ext import sockets
+from phantomdb.cluster import _ext as sockets
 from phantomdb.cluster.keys import Keys
 from phantomdb.core.support.events import READABLE, new_poller
 

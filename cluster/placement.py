@@ -14,7 +14,7 @@ from phantomdb.cluster.searches.asking import InGroups
 from phantomdb.query.executors.placement import Placement, PlannedQuery, RowsOf
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Index, Table
     from phantomdb.query.changes.programs import ChangeProgram

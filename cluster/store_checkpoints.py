@@ -14,8 +14,8 @@ from phantomdb.cluster.checkpoints import Checkpoint, File
 from phantomdb.cluster.log import Section
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog, section_of
-from phantomdb.core._ext.storage.disk import files as modes
-from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core._ext.storage import disk as modes
+from phantomdb.core._ext.storage.disk import FileSystem
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.checkpoint import checkpoint as copy_tables
 from phantomdb.core.storage.file_names import ARRIVING, CURRENT, FORMAT, LEAVING, MANIFEST_NAME, numbered

@@ -13,7 +13,7 @@ from collections.abc import Callable
 import msgspec
 from msgspec import Struct
 
-from phantomdb.cluster._ext.log_positions import LogPositions
+from phantomdb.cluster._ext import LogPositions
 from phantomdb.cluster.leading_table import LeadingTable
 from phantomdb.cluster.log import LogFull, Section, State
 from phantomdb.cluster.members import Members

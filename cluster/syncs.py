@@ -10,7 +10,7 @@ from phantomdb.cluster.faults import STORE_ERRORS
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.work import WorkQueue
-from phantomdb.core._ext.storage.replicas.syncer import Syncer
+from phantomdb.core._ext.storage.replicas import Syncer
 from phantomdb.core.errors import PhantomError
 
 RETRY_S = 0.25  # between two attempts to save term and vote on a disk that refuses them

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Coroutine
 from typing import Any, TypeVar
 
-from phantomdb.cluster._ext.tasks import Future, Tasks
+from phantomdb.cluster._ext import Future, Tasks
 
 __all__ = ["Coro", "Future", "Tasks"]
 

@@ -1,8 +1,8 @@
 """What phantomdb.plugin publishes. plugin.py reads this table too, and loads each name when it is first asked for."""
 
-from phantomdb.core._ext.codec.document import decode as decode_document
-from phantomdb.core._ext.codec.document import encode as encode_document
-from phantomdb.core._ext.support.work_limit import limited as with_work_limit
+from phantomdb.core._ext.codec import decode as decode_document
+from phantomdb.core._ext.codec import encode as encode_document
+from phantomdb.core._ext.support import limited as with_work_limit
 from phantomdb.core.errors import (
     CommitUnknown,
     CorruptionError,
@@ -16,10 +16,10 @@ from phantomdb.core.errors import (
     SnapshotTooOld,
 )
 from phantomdb.core.support.clock import utc_now
-from phantomdb.query._ext.prepared.statements import RunCounter
-from phantomdb.query._ext.rows.index_search import EntryReader
-from phantomdb.query._ext.rows.spilling.spool import spooled
-from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query._ext.prepared import RunCounter
+from phantomdb.query._ext.rows import EntryReader
+from phantomdb.query._ext.rows.spilling import spooled
+from phantomdb.query._ext.values import FieldMismatch
 from phantomdb.query.activity.mistakes import is_mistake, report_mistake
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.constraints import IndexDefinition

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any, NoReturn, Protocol
 
 from msgspec import Struct, field
 
-from phantomdb.core._ext.support.giving_up import GiveUp
+from phantomdb.core._ext.support import GiveUp
 from phantomdb.core.support.clock import utc_now
-from phantomdb.query._ext.support.call_checks import statement as _current
-from phantomdb.query._ext.support.call_checks import use as use  # noqa: PLC0414
+from phantomdb.query._ext.support import statement as _current
+from phantomdb.query._ext.support import use as use  # noqa: PLC0414
 from phantomdb.query.errors import NotInThatState, UndefinedObject
 from phantomdb.query.roles import AnyRole, Role
 from phantomdb.query.support.cancellation import Cancellation

@@ -20,7 +20,7 @@ import weakref
 from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.core._ext.support import require_thread
 from phantomdb.core.support import stopping
 from phantomdb.query import context
 from phantomdb.query.errors import OutOfQueryMemory

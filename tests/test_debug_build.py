@@ -64,7 +64,7 @@ def test_the_census_counts_the_native_objects_of_an_open_database(tmp_path: Path
     """Else the test above shows nothing."""
     script = f"""if True:
         import phantomdb
-        from phantomdb.core._ext.storage import census
+        from phantomdb.core._ext import storage as census
         assert not any(census.counts().values())
         db = phantomdb.open({str(tmp_path / "db")!r}, durability="none")
         db.kv.put(b"a", b"1")

@@ -73,7 +73,7 @@ def test_import_is_light(tmp_path: Path) -> None:
 def test_put_and_get_load_nothing_heavy(tmp_path: Path) -> None:
     program = PUT_AND_GET.replace("sys.argv[1]", repr(str(tmp_path / "data"))).replace("print", "str")
     loaded = loaded_by(program, tmp_path)
-    assert "phantomdb.core._ext.storage.engine.engine" in loaded
+    assert "phantomdb.core._ext.storage.engine" in loaded
     assert not loaded & set(HEAVY)
 
 

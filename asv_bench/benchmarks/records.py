@@ -14,10 +14,9 @@ from decimal import Decimal
 from typing import Any
 
 import phantomdb
-from phantomdb.core._ext.codec import document
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.codec.record import RecordCodec
-from phantomdb.query._ext.rows.arrow.reader import FROM_KEY, FROM_RECORD, ArrowColumn, ArrowReader
+from phantomdb.core._ext import codec as document
+from phantomdb.core._ext.codec import KeyCodec, RecordCodec
+from phantomdb.query._ext.rows.arrow import FROM_KEY, FROM_RECORD, ArrowColumn, ArrowReader
 from phantomdb.query.values import Kind
 
 OPERATIONS = 10_000

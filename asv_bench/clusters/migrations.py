@@ -32,7 +32,7 @@ from asv_bench.support.clusters import Cluster, started
 from asv_bench.support.options import Parser
 from phantomdb.app.migration_files import Migration
 from phantomdb.app.migrations import migrate
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.interface import AnyDatabase
 from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range
 

@@ -5,8 +5,8 @@ from typing import final
 
 from phantomdb.cluster.replica import LocalReplica
 from phantomdb.cluster.transactions.leadership import Leadership
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.sharding.placer import SmallCommit
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.sharding import SmallCommit
 from phantomdb.core.errors import PhantomError
 
 @final

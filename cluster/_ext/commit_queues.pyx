@@ -2,7 +2,7 @@
 cimport cython
 from libc.math cimport INFINITY
 
-from phantomdb.core._ext.storage.sharding.placer cimport SmallCommit
+from phantomdb.core._ext.storage.sharding cimport SmallCommit
 
 cdef double QUICKEST_GROWTH = 1.01   # in each round, so that a lasting change of the network or the disks is learned
 

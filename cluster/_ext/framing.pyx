@@ -3,8 +3,6 @@ from libc.stdint cimport uint8_t, uint32_t
 
 from msgspec import DecodeError
 
-from .sockets import receive
-
 cdef enum:
     SENDER_BYTES = 4
 

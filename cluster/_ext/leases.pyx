@@ -4,9 +4,8 @@ Each statement checks them, so they are compiled. The stub says what they promis
 """
 cimport cython
 
-from phantomdb.core._ext.support.platform cimport monotonic_ns
-from phantomdb.core._ext.storage.replicas.replica_log cimport replica_last
-from .log_positions cimport LogPositions
+from phantomdb.core._ext.support cimport monotonic_ns
+from phantomdb.core._ext.storage.replicas cimport replica_last
 
 from time import monotonic
 

@@ -1,7 +1,7 @@
 # The positions in a replica's log. The stub says what the fields mean.
 from libc.stdint cimport int64_t
 
-from phantomdb.core._ext.storage.replicas.replication cimport Replica
+from phantomdb.core._ext.storage.replicas cimport Replica
 
 
 cdef class LogPositions:

@@ -2,7 +2,7 @@
 
 import threading
 
-from phantomdb.core._ext.storage.replicas.replication import Replica
+from phantomdb.core._ext.storage.replicas import Replica
 
 class LogPositions:
     """The base of StoreLog. The properties are those of cluster.log.Log."""

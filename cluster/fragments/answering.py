@@ -35,7 +35,7 @@ from phantomdb.cluster.fragments.messages import (
 from phantomdb.cluster.fragments.samples import answer_sample
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.router import HashSlotsMoved
-from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query._ext.values import FieldMismatch
 from phantomdb.query.errors import QueryError, StatementCancelled
 from phantomdb.query.support.cancellation import Cancellation
 

@@ -24,7 +24,7 @@ from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.core.storage.sharding.pushdown import ShardedRanges, Share, add_reads
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, HASH_SLOT_COUNT, HashSlotsMoved, NotNow
 from phantomdb.query import context
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog import codec
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.errors import MemoryBudgetExceeded, QueryError, StatementCancelled
@@ -38,7 +38,7 @@ from phantomdb.query.support.budgets import current_budget
 from phantomdb.query.tables.tenants.shared import SharedTenants
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.query.catalog.objects import Table
     from phantomdb.query.engine import QueryEngine
     from phantomdb.query.executors.placement import RowsOf

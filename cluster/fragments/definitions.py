@@ -25,7 +25,7 @@ from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.pushdown import ShardedRanges
 from phantomdb.core.storage.sharding.router import HashSlotsMoved
 from phantomdb.query import context
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.catalog.work import BuildIndex

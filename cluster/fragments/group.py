@@ -21,9 +21,9 @@ from msgspec.structs import replace
 from phantomdb.cluster.fragments.locality import names_tenant
 from phantomdb.cluster.fragments.messages import WRITES_BYTES, Answer, Declined, Start
 from phantomdb.cluster.fragments.row_sets import RowCodec, RowSet
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
-from phantomdb.core._ext.storage.sharding.batches import decode, encode_range, reads_of
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
+from phantomdb.core._ext.storage.sharding import decode, encode_range, reads_of
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.storage.sharding.changes import Page
 from phantomdb.core.storage.sharding.messages import Read, encode_request

@@ -12,8 +12,8 @@ from msgspec import Struct
 
 from phantomdb.cluster.fragments.families import Key, keys_of
 from phantomdb.cluster.planning.equalities import Pair, equal_pairs, hashed_columns, same_kinds, unconverted
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.storage.sharding.placement import Rule, rule_bytes
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.core._ext.storage.sharding import Rule, rule_bytes
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
 from phantomdb.core.storage.sharding.rules import AREA_BYTES
 from phantomdb.query.catalog.catalog import Catalog

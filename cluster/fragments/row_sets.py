@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec import msgpack
 
-from phantomdb.core._ext.codec.record import RecordCodec
+from phantomdb.core._ext.codec import RecordCodec
 from phantomdb.query.arrow.results import ReceivedRows
 from phantomdb.query.arrow.rows import scanned_table
 from phantomdb.query.planning.digits import is_free

@@ -17,13 +17,13 @@ from msgspec.structs import replace
 from phantomdb.cluster.fragments.messages import WRITES_BYTES, Declined, Sample, Sampled
 from phantomdb.cluster.fragments.portable import table_for_groups
 from phantomdb.cluster.fragments.row_sets import RowCodec
-from phantomdb.core._ext.storage.sharding.batches import decode
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.sharding import decode
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.core.storage.sharding.pushdown import ShardedRanges, Share
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, HashSlotsMoved
-from phantomdb.query._ext.rows.row_reads import sample_rows
+from phantomdb.query._ext.rows import sample_rows
 from phantomdb.query.catalog import codec
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.catalog.objects import Table
@@ -34,7 +34,7 @@ from phantomdb.query.tables.sharding_rules import hashed_positions
 from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
+    from phantomdb.core._ext.storage.engine import Engine
 
 Rows = list[tuple[Any, ...]]
 SLACK = 1.5  # a group is asked for so many times its share, so that chance seldom causes another trip

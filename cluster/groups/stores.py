@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.frames import HASH_SLOT_COUNT
-from phantomdb.core._ext.storage.sharding.state import keep_versions
+from phantomdb.core._ext.storage.sharding import keep_versions
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.options import STORED, Options
 from phantomdb.core.storage.shared_threads import SharedThreads

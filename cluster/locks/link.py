@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.cluster._ext.leases import LockLease
+from phantomdb.cluster._ext import LockLease
 from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.messages import LEASE_S, OfOwner
 from phantomdb.cluster.tasks import Future

@@ -21,8 +21,8 @@ from phantomdb.cluster.planning.equalities import (
     hashed_columns,
     with_carried_values,
 )
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.core._ext.storage.transactions import TransactionCore
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import QueryError
 from phantomdb.query.plans import plan

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, cast
 
 from phantomdb.core.storage.sharding.pages import groups_of
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.errors import QueryError
 from phantomdb.query.indexes.registry import method_of

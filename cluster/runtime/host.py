@@ -10,7 +10,7 @@ from collections.abc import Callable
 from concurrent import futures
 from typing import Protocol, TypeVar
 
-from phantomdb.cluster._ext.tasks import Future
+from phantomdb.cluster._ext import Future
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.work import Call
 from phantomdb.core.errors import PhantomError

@@ -14,7 +14,7 @@ from functools import partial
 
 import msgspec
 
-from phantomdb.cluster._ext.framing import decode_request
+from phantomdb.cluster._ext import decode_request
 from phantomdb.cluster.checkpoints import CheckpointMessage
 from phantomdb.cluster.frames import (
     GroupCheckpointMessage,

@@ -17,13 +17,13 @@ from contextlib import closing
 from functools import partial
 from typing import TypeVar
 
-from phantomdb.cluster._ext.tasks import Future
+from phantomdb.cluster._ext import Future
 from phantomdb.cluster.runtime.host import Pass, Writer
 from phantomdb.cluster.runtime.transport import Transport
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.syncs import LogSyncs
 from phantomdb.cluster.work import Call, WorkQueue
-from phantomdb.core._ext.storage.sharding.state import set_epoch
+from phantomdb.core._ext.storage.sharding import set_epoch
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.reserve import free_bytes
 from phantomdb.core.storage.sharding.router import WouldBlock

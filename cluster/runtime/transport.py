@@ -26,8 +26,8 @@ from typing import get_args
 import zmq
 from zmq.utils import z85
 
-from phantomdb.cluster._ext import sockets
-from phantomdb.cluster._ext.framing import Framing
+from phantomdb.cluster import _ext as sockets
+from phantomdb.cluster._ext import Framing
 from phantomdb.cluster.connection import Connection, ConnectionEvents, endpoint
 from phantomdb.cluster.frames import LinkStates, Received, Report
 from phantomdb.cluster.keys import Keys

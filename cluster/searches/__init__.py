@@ -19,7 +19,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
+    from phantomdb.core._ext.storage.engine import Engine
 
 
 def answer_search(engine: Engine, hash_slots: int, snapshot: int, request: bytes) -> bytes:

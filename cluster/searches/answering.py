@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from msgspec import DecodeError, msgpack
 
 from phantomdb.cluster.searches.messages import Answer, Attachment, Declined, Request, Task
-from phantomdb.core._ext.storage.sharding.batches import decode, reads_of
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.sharding import decode, reads_of
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument
-from phantomdb.query._ext.rows.index_search import EntryReader
+from phantomdb.query._ext.rows import EntryReader
 from phantomdb.query.catalog import codec
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.indexes.conditions import Condition
@@ -26,7 +26,7 @@ from phantomdb.query.plans import plan
 from phantomdb.query.values import BOOL
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
+    from phantomdb.core._ext.storage.engine import Engine
 
 T = TypeVar("T")
 SEARCH_S = 5.0  # nobody can cancel a search here; a longer one is left to the statement's node

@@ -18,13 +18,13 @@ from phantomdb.core.storage.sharding.pushdown import ShardedRanges, add_reads
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, again
 from phantomdb.core.storage.sharding.rules import TABLES
 from phantomdb.query import context
-from phantomdb.query._ext.rows.pieces import pieces_of
+from phantomdb.query._ext.rows import pieces_of
 from phantomdb.query.catalog import codec
 from phantomdb.query.indexes.groups import Counts
 from phantomdb.query.indexes.method import IndexMethod, Part, Ranking, Search
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query._ext.rows import EntryReader
     from phantomdb.query.catalog.objects import Index, Table
     from phantomdb.query.indexes.keys import OrderedKeys
 

@@ -11,7 +11,7 @@ from msgspec import Meta, Struct, msgpack
 from phantomdb.query.indexes.groups import Counts
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.pieces import EntryBatch
+    from phantomdb.query._ext.rows import EntryBatch
 
 MOST_ROWS = 1 << 17  # in one answer
 

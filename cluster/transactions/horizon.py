@@ -21,7 +21,7 @@ from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
 from phantomdb.cluster.transactions.messages import Horizon
 from phantomdb.cluster.transactions.requests import Requests, report
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
-from phantomdb.core._ext.storage.sharding.state import keep_versions, oldest_snapshot
+from phantomdb.core._ext.storage.sharding import keep_versions, oldest_snapshot
 from phantomdb.core.errors import NotLeader, PhantomError
 
 REPORT_S = 2.0

@@ -19,7 +19,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from phantomdb.cluster._ext.commit_queues import Appended, Batch, CommitQueue, CommitQueues
+from phantomdb.cluster._ext import Appended, Batch, CommitQueue, CommitQueues
 from phantomdb.cluster.faults import STORE_ERRORS
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.tasks import Coro, Future

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from phantomdb.cluster._ext.leases import RootLease
+from phantomdb.cluster._ext import RootLease
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.tasks import Future, Tasks
 from phantomdb.cluster.transactions.host import AgentHost

@@ -18,9 +18,7 @@ from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
 from phantomdb.cluster.transactions.messages import GRANT, GrantAnswer, TimestampGrant
 from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
-from phantomdb.core._ext.storage.sharding.batches import decode, encode
-from phantomdb.core._ext.storage.sharding.leading import LeadingEngine
-from phantomdb.core._ext.storage.sharding.state import TIMESTAMP_RANGE
+from phantomdb.core._ext.storage.sharding import TIMESTAMP_RANGE, LeadingEngine, decode, encode
 from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 

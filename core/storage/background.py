@@ -23,10 +23,9 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.engine.control import COMPACT, FLUSH, LOG, STOP
-from phantomdb.core._ext.storage.tree.compaction import Cancel, CompactionCancelled, RateLimiter, write_tables
-from phantomdb.core._ext.storage.tree.handover import hand_over
-from phantomdb.core._ext.support.status import CORRUPTION, IO_ERROR, NO_MEMORY, NO_SPACE
+from phantomdb.core._ext.storage.engine import COMPACT, FLUSH, LOG, STOP
+from phantomdb.core._ext.storage.tree import Cancel, CompactionCancelled, RateLimiter, hand_over, write_tables
+from phantomdb.core._ext.support import CORRUPTION, IO_ERROR, NO_MEMORY, NO_SPACE
 from phantomdb.core.errors import (
     CommitUnknown,
     CorruptionError,
@@ -46,9 +45,9 @@ from phantomdb.core.storage.writability import Writability
 from phantomdb.core.support import clock
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
-    from phantomdb.core._ext.storage.sstable.table import TableHandle
-    from phantomdb.core._ext.storage.tree.compaction import CompactionResult
+    from phantomdb.core._ext.storage.memtable import MemtableHandle
+    from phantomdb.core._ext.storage.sstable import TableHandle
+    from phantomdb.core._ext.storage.tree import CompactionResult
     from phantomdb.core.storage.options import Options
     from phantomdb.core.storage.shared_threads import SharedThreads
     from phantomdb.core.storage.store_files import StoreFiles

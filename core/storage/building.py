@@ -13,7 +13,7 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.disk.files import CREATE, PosixFileSystem
+from phantomdb.core._ext.storage.disk import CREATE, PosixFileSystem
 from phantomdb.core.errors import FileAlreadyExists, StorageError
 from phantomdb.core.storage.file_names import API_KEYS, CURRENT, UNFINISHED, is_ours
 from phantomdb.core.storage.permissions import restrict
@@ -22,7 +22,7 @@ from phantomdb.core.storage.store_files import as_file_system
 from phantomdb.core.storage.tree import Edit
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.disk.files import FileSystem
+    from phantomdb.core._ext.storage.disk import FileSystem
     from phantomdb.core.storage.options import Options
 
 OF_NEW_VOLUME = "lost+found"  # a disk that has just been formatted with ext4 has this folder, and counts as empty

@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.disk.files import CREATE, READ, BridgedFileSystem, FileSystem, PosixFileSystem
-from phantomdb.core._ext.storage.tree.compaction import write_tables
+from phantomdb.core._ext.storage.disk import CREATE, READ, BridgedFileSystem, FileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.tree import write_tables
 from phantomdb.core.errors import StorageError
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.background import WHOLE_TABLE_BYTES
@@ -32,7 +32,7 @@ from phantomdb.core.storage.memory_disk import MemoryDisk
 from phantomdb.core.storage.tree import Edit, TableMeta, Tree, table_meta, value_references
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.sstable.table import TableHandle
+    from phantomdb.core._ext.storage.sstable import TableHandle
     from phantomdb.core.storage.store import Store
 
 COPY_BYTES = 1 << 20  # copied at a time

@@ -9,7 +9,7 @@ from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage.consumers import PREFIX as CATALOG_PREFIX
 from phantomdb.core.storage.feed import ROWS_PREFIX, open_feed

@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.storage.snapshots import local_snapshot
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
-    from phantomdb.core._ext.storage.sstable.table import TableHandle
+    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.sstable import TableHandle
     from phantomdb.core.storage.tree import TableMeta
 
 PREFIX: Final = 0x63  # the catalog's keyspace, so backups have them
@@ -80,7 +80,7 @@ class KeptVersions:
         self, tables: Sequence[TableMeta], handles: Mapping[int, TableHandle], position: int, floor_ts: int
     ) -> None:
         """Reads some of the `tables` that may have versions for a consumer at `position`, and forgets all others."""
-        from phantomdb.core._ext.storage.sstable.replaced import replaced_bytes
+        from phantomdb.core._ext.storage.sstable import replaced_bytes
 
         known = self._histograms.copy()
         histograms = {table.number: known[table.number] for table in tables if table.number in known}

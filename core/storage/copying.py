@@ -7,8 +7,8 @@ import os
 from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.disk.files import BridgedFileSystem
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.disk import BridgedFileSystem
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import CorruptionError, SnapshotTooOld
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.building import building, discard, write_api_keys
@@ -20,7 +20,7 @@ from phantomdb.core.storage.timestamps import AsOf, moment_of, timestamp_of
 from phantomdb.core.storage.verification import Verification
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.disk.files import FileSystem
+    from phantomdb.core._ext.storage.disk import FileSystem
     from phantomdb.core.storage.store import Store
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Container, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol, cast, runtime_checkable
 
-from phantomdb.core._ext.storage.engine.feed import FeedCursor
+from phantomdb.core._ext.storage.engine import FeedCursor
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import Store

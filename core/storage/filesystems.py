@@ -70,7 +70,7 @@ class FileSystemLike(Protocol):
     """Files and folders by name."""
 
     def open(self, path: str, mode: int) -> FileLike:
-        """Opens with mode READ, CREATE or WRITE of phantomdb.core._ext.storage.disk.files."""
+        """Opens with mode READ, CREATE or WRITE of phantomdb.core._ext.storage.disk."""
 
     def rename(self, source: str, target: str) -> None:
         """Renames a file, replacing `target` if it exists."""

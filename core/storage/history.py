@@ -19,16 +19,16 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.disk.files import PosixFileSystem
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.hashing import crc32c_of
+from phantomdb.core._ext.storage import crc32c_of
+from phantomdb.core._ext.storage.disk import PosixFileSystem
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.storage.file_names import HISTORY
 from phantomdb.core.storage.snapshots import local_snapshot
 from phantomdb.core.storage.stored_options import PREFIX
 from phantomdb.core.storage.timestamps import clock_ts
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.disk.files import FileSystem
+    from phantomdb.core._ext.storage.disk import FileSystem
     from phantomdb.core.storage.store_files import StoreFiles
 
 KEY: Final = b"history"

@@ -24,9 +24,9 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.engine.control import COMPACT
-from phantomdb.core._ext.storage.sstable.writer import write_table
-from phantomdb.core._ext.storage.transactions.ingest import IngestWriter
+from phantomdb.core._ext.storage.engine import COMPACT
+from phantomdb.core._ext.storage.sstable import write_table
+from phantomdb.core._ext.storage.transactions import IngestWriter
 from phantomdb.core.errors import PhantomError, StorageError, SyncFailed
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.locks.holder import LockHolder
@@ -35,7 +35,7 @@ from phantomdb.core.storage.tree import TableMeta, overlapping, table_meta
 from phantomdb.core.support import stopping
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.background import Background
     from phantomdb.core.storage.store_files import StoreFiles
     from phantomdb.core.storage.tree import TableProperties

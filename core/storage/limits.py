@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from phantomdb.core._ext.storage.engine import constants
+from phantomdb.core._ext.storage import engine as constants
 
 # ---- on disk: the version in the FORMAT file. Databases of a higher version are refused.
 FORMAT_OF_TYPES: Final = 5  # the catalog may have new types, and indexes with other methods and keys

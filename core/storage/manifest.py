@@ -38,8 +38,8 @@ from typing import Any, TypeVar
 from msgspec import ValidationError, convert, to_builtins
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.disk.files import CREATE, WRITE, File, FileSystem
-from phantomdb.core._ext.storage.hashing import crc32c_of
+from phantomdb.core._ext.storage import crc32c_of
+from phantomdb.core._ext.storage.disk import CREATE, WRITE, File, FileSystem
 from phantomdb.core.errors import (
     CorruptionError,
     DatabaseClosed,

@@ -24,7 +24,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 from typing import Literal
 
-from phantomdb.core._ext.storage.disk.files import CREATE, READ, WRITE
+from phantomdb.core._ext.storage.disk import CREATE, READ, WRITE
 from phantomdb.core.errors import DatabaseLocked
 
 # Disks write whole sectors; a power cut falls between two of them.
@@ -248,7 +248,7 @@ class MemoryFileSystem:
     # ---- the protocol
 
     def open(self, path: str, mode: int) -> MemoryFile:
-        """Opens with mode READ, CREATE or WRITE of phantomdb.core._ext.storage.disk.files."""
+        """Opens with mode READ, CREATE or WRITE of phantomdb.core._ext.storage.disk."""
         if mode not in (READ, CREATE, WRITE):
             raise _error(errno.EINVAL, path)
         with self._mutex:

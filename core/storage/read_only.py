@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.disk.folders import take
+from phantomdb.core._ext.storage.disk import take
 from phantomdb.core.errors import DatabaseLocked, FileMissing, PhantomError
 from phantomdb.core.storage.file_names import CURRENT, LOCK, is_ours, numbered
 from phantomdb.core.storage.manifest import require_finished

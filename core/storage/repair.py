@@ -25,15 +25,13 @@ from typing import TYPE_CHECKING
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.disk.files import WRITE, FileSystem
-from phantomdb.core._ext.storage.engine.constants import KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
-from phantomdb.core._ext.storage.hashing import hash_prefix_of
-from phantomdb.core._ext.storage.log.salvage import salvage_segment
-from phantomdb.core._ext.storage.sstable.file import TableFile
-from phantomdb.core._ext.storage.sstable.table import TableCacheHandle, TableHandle
-from phantomdb.core._ext.storage.sstable.writer import write_table
-from phantomdb.core._ext.storage.tree.compaction import write_tables
-from phantomdb.core._ext.storage.value_log.file import ValueFile, unpack_pointer, value_file_header
+from phantomdb.core._ext.storage import hash_prefix_of
+from phantomdb.core._ext.storage.disk import WRITE, FileSystem
+from phantomdb.core._ext.storage.engine import KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.log import salvage_segment
+from phantomdb.core._ext.storage.sstable import TableCacheHandle, TableFile, TableHandle, write_table
+from phantomdb.core._ext.storage.tree import write_tables
+from phantomdb.core._ext.storage.value_log import ValueFile, unpack_pointer, value_file_header
 from phantomdb.core.errors import CorruptionError, NewerFormat, PhantomError, StorageError
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.checkpoint import copy_file, link_or_copy

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import os
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core._ext.storage.disk import FileSystem
 from phantomdb.core.storage.file_names import ARRIVING, CURRENT, LEAVING, LOCK, REPLACE, is_ours
 from phantomdb.core.storage.manifest import Manifest, database_exists
 from phantomdb.core.storage.options import Options

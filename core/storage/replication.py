@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.replicas.replication import Replica, newest_entry
+from phantomdb.core._ext.storage.replicas import Replica, newest_entry
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.file_names import REPLACE
 from phantomdb.core.storage.tree import Edit, LogStart, Tree

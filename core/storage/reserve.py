@@ -24,15 +24,15 @@ import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final, Protocol
 
-from phantomdb.core._ext.storage.disk.files import CREATE, File, FileSystem
-from phantomdb.core._ext.storage.engine.control import COMPACT, LOG, EngineControl
+from phantomdb.core._ext.storage.disk import CREATE, File, FileSystem
+from phantomdb.core._ext.storage.engine import COMPACT, LOG, EngineControl
 from phantomdb.core.errors import DatabaseClosed, StorageError
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.file_names import run_name
 from phantomdb.core.storage.tree import Tree, total_bytes
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.replicas.replication import Replica
+    from phantomdb.core._ext.storage.replicas import Replica
     from phantomdb.core.storage.options import Options
 
 PARTS: Final = 8

@@ -15,9 +15,9 @@ from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
-from phantomdb.core._ext.storage.hashing import crc32c_of
-from phantomdb.core._ext.storage.sstable.salvage import find_block, unpack_block, unpack_piece
+from phantomdb.core._ext.storage import crc32c_of
+from phantomdb.core._ext.storage.disk import FileSystem
+from phantomdb.core._ext.storage.sstable import find_block, unpack_block, unpack_piece
 from phantomdb.core.storage.limits import MAX_U64
 from phantomdb.core.storage.verification import varint
 

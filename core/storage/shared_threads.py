@@ -11,12 +11,12 @@ import time
 from collections import Counter
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core._ext.storage.engine.control import COMPACT, FLUSH, LOG
-from phantomdb.core._ext.storage.tree.compaction import RateLimiter
+from phantomdb.core._ext.storage.engine import COMPACT, FLUSH, LOG
+from phantomdb.core._ext.storage.tree import RateLimiter
 from phantomdb.core.support.events import Waker
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.control import EngineControl
+    from phantomdb.core._ext.storage.engine import EngineControl
     from phantomdb.core.storage.options import Options
 
 CHECK_S = 5.0  # for work that only time makes due, such as the removal of expired versions

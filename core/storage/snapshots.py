@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import SnapshotTooOld
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
-    from phantomdb.core._ext.storage.engine.keyspace import Snapshot
+    from phantomdb.core._ext.storage.engine import Engine, Snapshot
 
 
 def local_snapshot(engine: Engine, prefix: int) -> Snapshot:

@@ -20,8 +20,8 @@ from dataclasses import replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Self, TypeVar
 
-from phantomdb.core._ext.storage.disk.files import PosixFileSystem
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.disk import PosixFileSystem
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import ClockWasAhead, InvalidArgument, NodeFolder, PhantomError, StorageError, note_exit
 from phantomdb.core.storage import picker, stored_options
 from phantomdb.core.storage.background import Background
@@ -38,8 +38,8 @@ from phantomdb.core.support import clock, machine
 from phantomdb.core.support.standard_files import hold_standard_files
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.sstable.table import TableHandle
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.sstable import TableHandle
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.feed import Batch, Feed
     from phantomdb.core.storage.memory_disk import MemoryDisk
     from phantomdb.core.storage.shared_threads import SharedThreads

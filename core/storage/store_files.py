@@ -15,12 +15,9 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.disk.files import BridgedFileSystem, FileSystem, PosixFileSystem
-from phantomdb.core._ext.storage.disk.folders import FolderLock
-from phantomdb.core._ext.storage.engine.control import EngineControl
-from phantomdb.core._ext.storage.engine.engine import DURABILITIES, Engine
-from phantomdb.core._ext.storage.engine.replay import recover
-from phantomdb.core._ext.storage.sstable.table import TableHandle
+from phantomdb.core._ext.storage.disk import BridgedFileSystem, FileSystem, FolderLock, PosixFileSystem
+from phantomdb.core._ext.storage.engine import DURABILITIES, Engine, EngineControl, recover
+from phantomdb.core._ext.storage.sstable import TableHandle
 from phantomdb.core.errors import (
     CorruptionError,
     DatabaseClosed,
@@ -67,8 +64,8 @@ from phantomdb.core.storage.tree import (
 )
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
-    from phantomdb.core._ext.storage.replicas.replication import Replica
+    from phantomdb.core._ext.storage.memtable import MemtableHandle
+    from phantomdb.core._ext.storage.replicas import Replica
 
 VALUE_HEADER_BYTES = 32  # of a value file
 

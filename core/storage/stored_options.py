@@ -13,14 +13,14 @@ import os
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.storage.hashing import crc32c_of
+from phantomdb.core._ext.storage import crc32c_of
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.storage.file_names import OPTIONS
 from phantomdb.core.storage.options import STORED, Options, StoredValue
 from phantomdb.core.storage.timestamps import clock_ts
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.disk.files import FileSystem
+    from phantomdb.core._ext.storage.disk import FileSystem
 
 PREFIX, KEY = 0x6F, b"options"  # b"o"
 EARLIER_MAX = 16

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
-from phantomdb.core._ext.storage.engine.constants import TIMESTAMP_LOGICAL_BITS
+from phantomdb.core._ext.storage.engine import TIMESTAMP_LOGICAL_BITS
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.support.clock import utc_now
 

@@ -19,9 +19,8 @@ from contextlib import contextmanager
 from types import AsyncGeneratorType, CoroutineType, GeneratorType, TracebackType
 from typing import TYPE_CHECKING, Literal, Self, TypeVar, get_args
 
-from phantomdb.core._ext.storage.transactions.key_transaction import KeyTransactionFields
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.core._ext.storage.transactions import KeyTransactionFields, TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.support import require_thread
 from phantomdb.core.errors import InvalidArgument, RetryableConflict
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S, Mode, Owner, RowMode
 from phantomdb.core.storage.locks.holder import LockHolder, LockMark, Obstacle

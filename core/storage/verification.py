@@ -23,12 +23,12 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
-from phantomdb.core._ext.storage.engine.constants import KIND_POINTER, KIND_RANGE_DELETE
-from phantomdb.core._ext.storage.hashing import crc32c_of
-from phantomdb.core._ext.storage.log.salvage import check_records, replay_log
-from phantomdb.core._ext.storage.sstable.file import TableFile
-from phantomdb.core._ext.storage.value_log.file import ValueFile, unpack_pointer
+from phantomdb.core._ext.storage import crc32c_of
+from phantomdb.core._ext.storage.disk import FileSystem
+from phantomdb.core._ext.storage.engine import KIND_POINTER, KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.log import check_records, replay_log
+from phantomdb.core._ext.storage.sstable import TableFile
+from phantomdb.core._ext.storage.value_log import ValueFile, unpack_pointer
 from phantomdb.core.errors import CorruptionError, FileMissing, NewerFormat, PhantomError, StorageError
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.file_names import (

@@ -11,8 +11,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
-from phantomdb.core._ext.storage.disk.files import CREATE
-from phantomdb.core._ext.support.status import io_observers
+from phantomdb.core._ext.storage.disk import CREATE
+from phantomdb.core._ext.support import io_observers
 from phantomdb.core.errors import ReadOnlyDatabase, StorageError, WritesStopped
 from phantomdb.core.storage.file_names import run_name
 

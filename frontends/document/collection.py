@@ -61,9 +61,9 @@ from phantomdb.frontends.document.updates.compiler import fast_update
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, Timestamp, order_key
 from phantomdb.frontends.document.watching import ChangeStream
 from phantomdb.plugin import Definitions, LimitExceeded, UniqueViolation
-from phantomdb.query._ext.rows.documents.rows import COUNT, DOCUMENTS
-from phantomdb.query._ext.rows.row_reader import STALE
-from phantomdb.query._ext.rows.spilling.holding import Holding
+from phantomdb.query._ext.rows import STALE
+from phantomdb.query._ext.rows.documents import COUNT, DOCUMENTS
+from phantomdb.query._ext.rows.spilling import Holding
 from phantomdb.query.engine.counts import FEW_ROWS, counted
 from phantomdb.query.support.hints import lead as add_hints
 

@@ -70,7 +70,7 @@ from phantomdb.frontends.document.storage.tables import ID, default_locale, docu
 from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
 from phantomdb.plugin import InsufficientPrivilege, PipelineView, StatementTimeout, Table, spooled
-from phantomdb.query._ext.rows.documents.groups import Grouping
+from phantomdb.query._ext.rows.documents import Grouping
 from phantomdb.query.support.library_contents import require_library
 
 if TYPE_CHECKING:

@@ -41,9 +41,7 @@ from graphql import (
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.plugin import own_value, own_values
-
-from ._ext.input_reader import (
+from phantomdb.frontends.graphql._ext import (
     ComputedLiteral,
     ConstantLiteral,
     InputShape,
@@ -58,6 +56,8 @@ from ._ext.input_reader import (
     VariablesReader,
     evaluate,
 )
+from phantomdb.plugin import own_value, own_values
+
 from .errors import BAD_USER_INPUT, RequestError
 from .library import (
     VariableValues,

@@ -18,8 +18,7 @@ from typing import IO, TYPE_CHECKING, cast
 from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.term import LOST
 from phantomdb.frontends.postgres import copying
-from phantomdb.frontends.postgres._ext.conversing import STEPS_MAX, BackendFields
-from phantomdb.frontends.postgres._ext.fast_queries import read_bind
+from phantomdb.frontends.postgres._ext import STEPS_MAX, BackendFields, read_bind
 from phantomdb.frontends.postgres.fast_calls import FastCalls
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat, oid_of_constant
 from phantomdb.frontends.postgres.idling import IdleTimer

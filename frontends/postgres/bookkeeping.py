@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING
 
 from phantomdb.frontends.postgres.messages import CLOSE_COMPLETE, PARSE_COMPLETE, message
 from phantomdb.frontends.postgres.portals import parse_key
-from phantomdb.query._ext.prepared.statements import RunCounter
+from phantomdb.query._ext.prepared import RunCounter
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.postgres._ext.fast_queries import FastQueries
+    from phantomdb.frontends.postgres._ext import FastQueries
     from phantomdb.frontends.postgres.portals import Portal
     from phantomdb.frontends.sql.statements import Statements
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
-from phantomdb.frontends.postgres._ext.conversing import ConversationFields
+from phantomdb.frontends.postgres._ext import ConversationFields
 from phantomdb.frontends.postgres.login import Login
 from phantomdb.frontends.postgres.messages import ProtocolViolation, error_response
 from phantomdb.frontends.postgres.moving import Counterpart, Departures

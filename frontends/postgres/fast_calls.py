@@ -13,14 +13,14 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known, lift_savepoint
+from phantomdb.frontends.postgres._ext import FastQueries, Known, lift_savepoint
 from phantomdb.frontends.postgres.bookkeeping import Bookkeeping
 from phantomdb.frontends.postgres.messages import EMPTY_QUERY, INT32, UINT16, UINT32
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Definition, FinishedCursor, Moved, Portal, Prepared
-from phantomdb.frontends.sql._ext import sql_text
-from phantomdb.frontends.sql._ext.shapes import Shape
+from phantomdb.frontends.sql import _ext as sql_text
+from phantomdb.frontends.sql._ext import Shape
 from phantomdb.frontends.sql.statements import PreparedStatement, Shortcut, Statement, Statements
-from phantomdb.query._ext.prepared.statements import RunCounter
+from phantomdb.query._ext.prepared import RunCounter
 from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 from phantomdb.query.result import Result
 from phantomdb.query.support.bounded import Bounded

@@ -12,14 +12,13 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core._ext.support.giving_up import WrongValue
+from phantomdb.core._ext.support import WrongValue
 from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
 from phantomdb.frontends.postgres.nul_characters import is_dump, warning_for
 from phantomdb.frontends.sql.statements import Columns
 from phantomdb.frontends.sql.system.types import type_modifier
-from phantomdb.query._ext.values.kernels.dates import session_zone
-from phantomdb.query._ext.wire.field_reader import FieldReader, ValueReader
-from phantomdb.query._ext.wire.field_writer import WATCH_BYTE, WATCH_ESCAPES, FieldWriter, RowWriter
+from phantomdb.query._ext.values.kernels import session_zone
+from phantomdb.query._ext.wire import WATCH_BYTE, WATCH_ESCAPES, FieldReader, FieldWriter, RowWriter, ValueReader
 from phantomdb.query.basic_types.containers import shown_oid, shown_type
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.plans.builder import type_of_value

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from phantomdb.core.errors import CorruptionError, PhantomError
-from phantomdb.frontends.postgres._ext.fast_queries import read_bind
+from phantomdb.frontends.postgres._ext import read_bind
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, value_reader
 from phantomdb.frontends.postgres.messages import INT32, UINT16
 from phantomdb.frontends.postgres.portals import Definition, Moved, definition_of
@@ -28,7 +28,7 @@ from phantomdb.query.sessions.moving import SettingsImage, TransactionImage
 
 if TYPE_CHECKING:
     from phantomdb.frontends.postgres.backend import Backend
-    from phantomdb.query._ext.wire.field_reader import ValueReader
+    from phantomdb.query._ext.wire import ValueReader
     from phantomdb.query.frontends.interfaces import Host
     from phantomdb.query.frontends.moving import Offer
     from phantomdb.query.values import Type

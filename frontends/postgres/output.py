@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from phantomdb.frontends.postgres._ext.conversing import OutputFields
+from phantomdb.frontends.postgres._ext import OutputFields
 from phantomdb.frontends.postgres.messages import error_response, message
 
 

@@ -43,8 +43,8 @@ from phantomdb.query.values import TEXT, Kind, Type
 from phantomdb.query.wire.fields import type_for
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.postgres._ext.fast_queries import Known
-    from phantomdb.query._ext.wire.field_reader import ValueReader
+    from phantomdb.frontends.postgres._ext import Known
+    from phantomdb.query._ext.wire import ValueReader
 
 ANY_NAME = b"*"  # stands for the name of a statement in parse_key()
 FORMATS_MAX = 16  # kept for a statement

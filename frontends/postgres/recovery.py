@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors import CommitUnknown, PhantomError, RetryableConflict
 from phantomdb.core.storage.term import LOST
-from phantomdb.frontends.postgres._ext.fast_queries import read_bind
+from phantomdb.frontends.postgres._ext import read_bind
 from phantomdb.frontends.postgres.messages import INT32
 from phantomdb.frontends.postgres.portals import definition_of
 

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_in_order, parameter_values, passed_types
+from phantomdb.core._ext.support import require_thread
+from phantomdb.frontends.sql._ext import TypedValues, are_in_order, parameter_values, passed_types
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, Running
 from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.names import Names, require_populated
@@ -33,7 +33,7 @@ from phantomdb.frontends.sql.settings import PreparedStatement, SessionConfigura
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.parse import CHANGES
 from phantomdb.query import context
-from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query._ext.values import FieldMismatch
 from phantomdb.query.activity.history import TEXT_MAX
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Table
 from phantomdb.query.errors import (

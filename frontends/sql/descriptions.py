@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from phantomdb.frontends.sql import _ext as sql_text
 from phantomdb.frontends.sql import settings
-from phantomdb.frontends.sql._ext import sql_text
-from phantomdb.frontends.sql._ext.passed_values import TypedValues
+from phantomdb.frontends.sql._ext import TypedValues
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope

@@ -16,9 +16,9 @@ from decimal import Decimal
 from itertools import chain, product
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.frontends.sql._ext import sql_text
-from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_simple, fast_key, parameter_values, passed_types
+from phantomdb.core._ext.support import require_thread
+from phantomdb.frontends.sql import _ext as sql_text
+from phantomdb.frontends.sql._ext import TypedValues, are_simple, fast_key, parameter_values, passed_types
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import PLAIN, FastKey, Parameters, parameter_types, representative
 from phantomdb.frontends.sql.plan_cache import BoundStatement
@@ -35,7 +35,7 @@ from phantomdb.frontends.sql.syntax.lifting import (
     with_parameter_lists,
 )
 from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS, row_text
-from phantomdb.query._ext.prepared.statements import KnownTexts
+from phantomdb.query._ext.prepared import KnownTexts
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import (
     CharacterNotInRepertoire,

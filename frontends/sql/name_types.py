@@ -9,7 +9,7 @@ import struct
 from collections.abc import Callable
 from typing import Any
 
-from phantomdb.core._ext.codec.objects import unchanged
+from phantomdb.core._ext.codec import unchanged
 from phantomdb.query.basic_types.numbers import Oid
 from phantomdb.query.functions.registry import resolve
 from phantomdb.query.types import Cast, Context, DataType, Kind, Type

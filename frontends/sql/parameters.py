@@ -6,7 +6,7 @@ import datetime
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_in_order, parameter_values
+from phantomdb.frontends.sql._ext import TypedValues, are_in_order, parameter_values
 from phantomdb.query.errors import UndefinedParameter
 from phantomdb.query.plans.builder import type_of_value
 from phantomdb.query.values import BIGINT, INT, TYPES_BY_CLASS, Kind, Type, array, uuid_class

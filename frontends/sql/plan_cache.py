@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.frontends.sql._ext import sql_text
+from phantomdb.core._ext.support import require_thread
+from phantomdb.frontends.sql import _ext as sql_text
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.extensions import with_named_subscripts
 from phantomdb.frontends.sql.syntax.lifting import Template
-from phantomdb.query._ext.prepared.statements import ParameterOrder
+from phantomdb.query._ext.prepared import ParameterOrder
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.query.engine import SharedCache
 from phantomdb.query.plans import plan

@@ -17,8 +17,8 @@ from functools import partial
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.frontends.sql._ext import sql_text
-from phantomdb.frontends.sql._ext.passed_values import passed_types
+from phantomdb.frontends.sql import _ext as sql_text
+from phantomdb.frontends.sql._ext import passed_types
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope

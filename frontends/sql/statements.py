@@ -36,7 +36,7 @@ from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
 from phantomdb.frontends.sql.void_parameters import without_voids
 from phantomdb.query import context
-from phantomdb.query._ext.prepared.statements import RunCounter
+from phantomdb.query._ext.prepared import RunCounter
 from phantomdb.query.activity.texts import normalized
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, Domain
 from phantomdb.query.errors import (

@@ -20,9 +20,9 @@ from types import ModuleType
 from typing import TYPE_CHECKING
 
 from phantomdb.client.texts import Effect, effects_of
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import MigrationFailed, PhantomError, RetryableConflict
-from phantomdb.frontends.sql._ext import sql_text
+from phantomdb.frontends.sql import _ext as sql_text
 from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.query.errors import LockNotAvailable, QueryError, UndefinedTable, WrongObjectType
 from phantomdb.query.python_functions.results import require_finished

@@ -16,17 +16,17 @@ from phantomdb.cluster.locks.link import Link
 from phantomdb.cluster.locks.messages import Acquire, Enter, OfOwner, Release, Strong, Who
 from phantomdb.cluster.locks.remote_table import WEAK_MODES, Lock, RemoteTable, holds
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core._ext.storage.transactions import row_locks
+from phantomdb.core._ext.storage import transactions as row_locks
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, NotLeader
 from phantomdb.core.storage.locks import Mode, Owner, Target
 from phantomdb.core.storage.locks.table import Watchable
 from phantomdb.core.storage.term import Term
 from phantomdb.core.support import stopping
-from phantomdb.protocol._ext.attached.engine import intents_state
+from phantomdb.protocol._ext.attached import intents_state
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
 
 Q = TypeVar("Q")
 Watchers = dict[int, list[Callable[[], object]]]  # by the number of a transaction

@@ -12,7 +12,7 @@ from weakref import WeakValueDictionary
 
 from phantomdb.attached.messages import Handlers
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, GroupUnavailable, NotLeader, PhantomError
 from phantomdb.core.storage.feed import WAIT_MS, Feed, Wanted, open_feed
 from phantomdb.core.storage.sharding.feed import ShardedFeed

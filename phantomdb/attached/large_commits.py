@@ -14,13 +14,11 @@ from msgspec import Struct
 
 from phantomdb.attached.messages import Handlers, Intents
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core._ext.storage.sharding.batches import SortedWrites, encode_range, reads_of
-from phantomdb.core._ext.storage.sharding.state import conflict_holder, note_conflict
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.sharding import SortedWrites, conflict_holder, encode_range, note_conflict, reads_of
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, TransactionClosed
 from phantomdb.core.support import stopping
-from phantomdb.protocol._ext.attached.engine import intents_state, reads_state
-from phantomdb.protocol._ext.attached.service import Attachment, add_remote_reads, add_writes
+from phantomdb.protocol._ext.attached import Attachment, add_remote_reads, add_writes, intents_state, reads_state
 
 if TYPE_CHECKING:
     from phantomdb.attached.link import OwnerLink

@@ -22,7 +22,7 @@ from phantomdb.attached.messages import Handlers, Kept, Needs
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import PhantomError, SnapshotTooOld
 from phantomdb.core.support import stopping
-from phantomdb.protocol._ext.attached.engine import AttachedEngine
+from phantomdb.protocol._ext.attached import AttachedEngine
 from phantomdb.query.errors import StatementCancelled
 
 Q = TypeVar("Q")

@@ -27,8 +27,7 @@ from phantomdb.core.storage.locks import Target
 from phantomdb.core.storage.locks.table import CHECK_S
 from phantomdb.core.support import stopping
 from phantomdb.core.version import __version__
-from phantomdb.protocol._ext.attached.holders import Holders
-from phantomdb.protocol._ext.attached.numbers import FILE_BYTES, SharedNumbers
+from phantomdb.protocol._ext.attached import FILE_BYTES, Holders, SharedNumbers
 from phantomdb.protocol.errors import described
 from phantomdb.query.errors import FeatureNotSupported
 

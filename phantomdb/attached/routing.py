@@ -21,7 +21,7 @@ from phantomdb.attached import terms
 from phantomdb.cluster.sequences import count_for_worker
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core._ext.storage.sharding.state import rules_state
+from phantomdb.core._ext.storage.sharding import rules_state
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, ForkedProcess, NotLeader, PhantomError
 from phantomdb.core.storage.sharding.messages import Part
 from phantomdb.core.storage.sharding.router import Delegated, HashSlotsMoved, Return, Step, WorkByGroup, WouldBlock

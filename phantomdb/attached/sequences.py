@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from phantomdb.attached.messages import Handlers
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import DatabaseClosed
-from phantomdb.protocol._ext.attached.numbers import BLOCK_MAX, SharedNumbers
+from phantomdb.protocol._ext.attached import BLOCK_MAX, SharedNumbers
 from phantomdb.query.catalog.objects import Sequence
 from phantomdb.query.catalog.sequences import SequenceStore, Skipping, row_ids_of
 from phantomdb.query.errors import SequenceLimit

@@ -18,16 +18,16 @@ from phantomdb.attached.messages import GiveBack, Handlers, Kept, Needs, Welcome
 from phantomdb.cluster.leading_table import Workers
 from phantomdb.cluster.locks.messages import STRONG, Strong, Weak
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
-from phantomdb.core._ext.storage.transactions import row_locks
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage import transactions as row_locks
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError, SnapshotTooOld
-from phantomdb.protocol._ext.attached.service import Attachment
+from phantomdb.protocol._ext.attached import Attachment
 from phantomdb.protocol.sockets import ATTACH_GREETING
 
 if TYPE_CHECKING:
     from phantomdb.attached.sharing import SharingStore
-    from phantomdb.protocol._ext.attached.holders import Holders
+    from phantomdb.protocol._ext.attached import Holders
 
 Q = TypeVar("Q")
 A = TypeVar("A")

@@ -17,11 +17,11 @@ from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.term import Term
 from phantomdb.embedded.database import Database
 from phantomdb.embedded.instance import Use, use
-from phantomdb.protocol._ext.attached.sharing import SharingEngine
+from phantomdb.protocol._ext.attached import SharingEngine
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.options import Options
-    from phantomdb.query._ext.rows.pieces import PieceCache
+    from phantomdb.query._ext.rows import PieceCache
 
 
 class _Engine(SharingEngine):

@@ -20,7 +20,7 @@ from phantomdb.attached.messages import Kept, Welcome
 from phantomdb.attached.terms import WorkerTerm
 from phantomdb.cluster.locks import messages as lock_messages
 from phantomdb.cluster.locks.messages import Strong, Who
-from phantomdb.core._ext.storage.engine.engine import DURABILITIES
+from phantomdb.core._ext.storage.engine import DURABILITIES
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.attachments import path_by_descriptor
@@ -32,18 +32,17 @@ from phantomdb.core.storage.store_files import as_file_system, open_tables_max
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.core.support import machine
 from phantomdb.core.version import __version__
-from phantomdb.protocol._ext.attached.engine import AttachedEngine
-from phantomdb.protocol._ext.attached.numbers import SharedNumbers
+from phantomdb.protocol._ext.attached import AttachedEngine, SharedNumbers
 from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.query.errors import FeatureNotSupported
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.feed import Feed, Wanted
     from phantomdb.core.storage.verification import Progress
-    from phantomdb.query._ext.rows.pieces import PieceCache
+    from phantomdb.query._ext.rows import PieceCache
 
 DESCRIPTOR_COUNT = 5  # that follow the Welcome
 NO_VALUE_LOG = 1 << 30  # as a threshold: all values stay in the writes, and the owner moves the large ones

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from phantomdb.backups.archive import UNNAMED, Archive
 from phantomdb.backups.contents import Contents
 from phantomdb.backups.files import CHANGES, Changes, File, Owner, Part, read, read_label
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import CorruptionError, FeedLost, FileAlreadyExists, SnapshotTooOld
 from phantomdb.core.storage.commits import Commits, snapshot_of
 from phantomdb.core.storage.history import History, branch, history_of

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 import lz4.frame
 import msgspec
 
-from phantomdb.core._ext.storage.hashing import crc32c_of
+from phantomdb.core._ext.storage import crc32c_of
 from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.storage.commits import Commit
 from phantomdb.core.storage.options import StoredValue

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from phantomdb.backups.files import PART, File, Label, Part, encoded, file_named, read_label
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import InvalidArgument, SnapshotTooOld
 from phantomdb.core.storage.commits import KEYSPACES, snapshot_of
 from phantomdb.core.storage.limits import FORMAT_OF_LARGE_VALUES

@@ -7,7 +7,7 @@ import os
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import InvalidArgument, SnapshotTooOld
 from phantomdb.core.storage import stored_options
 from phantomdb.core.storage.backlog import copy_with_backlog

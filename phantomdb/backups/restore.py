@@ -14,7 +14,7 @@ import msgspec
 from phantomdb.backups.archive import Archive
 from phantomdb.backups.contents import Contents, shown
 from phantomdb.backups.files import BACKLOG_RUN, Changes, File, Head, Label, Part, read
-from phantomdb.core._ext.storage.disk.files import PosixFileSystem
+from phantomdb.core._ext.storage.disk import PosixFileSystem
 from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NewerFormat, SnapshotTooOld
 from phantomdb.core.storage.backlog import Backlog, redo
 from phantomdb.core.storage.building import building, discard, new_store, write_api_keys

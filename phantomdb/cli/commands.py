@@ -148,7 +148,7 @@ def _copy(shell: ShellState, argument: str) -> None:
 
 def _end_of_query(text: str) -> int:
     """The position after the parenthesis that closes the first one."""
-    from phantomdb.frontends.sql._ext import sql_text
+    from phantomdb.frontends.sql import _ext as sql_text
 
     data, depth = text.encode(), 0
     for _, start, stop in sql_text.tokens(text):

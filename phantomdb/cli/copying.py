@@ -26,7 +26,7 @@ def standard_copy(text: str) -> StandardCopy | None:
     appears when it runs."""
     if "std" not in text.lower():
         return None
-    from phantomdb.frontends.sql._ext import sql_text
+    from phantomdb.frontends.sql import _ext as sql_text
 
     try:
         data, tokens = text.encode(), sql_text.tokens(text)

@@ -22,8 +22,8 @@ from phantomdb.cli.output import (
     text_of,
     time_of,
 )
-from phantomdb.core._ext.storage.disk.files import PosixFileSystem
-from phantomdb.core._ext.storage.engine.constants import KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.disk import PosixFileSystem
+from phantomdb.core._ext.storage.engine import KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from phantomdb.core.errors import FileMissing, InvalidArgument
 from phantomdb.core.storage.file_names import CURRENT, FORMAT
 from phantomdb.core.storage.manifest import Manifest, check_format, decode_edit, read_records
@@ -178,7 +178,7 @@ def cut_note(shown: int, total: int) -> str:
 
 
 def describe_table(path: Path, limit: int) -> Facts:
-    from phantomdb.core._ext.storage.sstable.file import TableFile
+    from phantomdb.core._ext.storage.sstable import TableFile
 
     file = TableFile(PosixFileSystem(), str(path))
     return {
@@ -197,14 +197,14 @@ def value_of(kind: int, value: bytes) -> bytes | str:
     """The value itself, or where its pointer leads."""
     if kind != KIND_POINTER:
         return value
-    from phantomdb.core._ext.storage.value_log.file import unpack_pointer
+    from phantomdb.core._ext.storage.value_log import unpack_pointer
 
     number, offset, value_bytes, _, _ = unpack_pointer(value)
     return f"{value_bytes:,} bytes in value file {number} at {offset:,}"
 
 
 def describe_log(path: Path, limit: int) -> Facts:
-    from phantomdb.core._ext.storage.log.reader import LogSegment
+    from phantomdb.core._ext.storage.log import LogSegment
     from phantomdb.core.storage.verification import operations_of
 
     segment = LogSegment(PosixFileSystem(), str(path))
@@ -251,7 +251,7 @@ def kind_name(kind: int) -> str:
 
 
 def describe_values(path: Path, limit: int) -> Facts:
-    from phantomdb.core._ext.storage.value_log.file import ValueFile
+    from phantomdb.core._ext.storage.value_log import ValueFile
 
     file = ValueFile(PosixFileSystem(), str(path))
     try:

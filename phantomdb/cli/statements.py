@@ -22,7 +22,7 @@ def _is_in_body(text: str) -> bool:
     """Whether the semicolon at the end of a text stands between BEGIN ATOMIC and its END."""
     if _ATOMIC.search(text) is None:
         return False
-    from phantomdb.frontends.sql._ext import sql_text
+    from phantomdb.frontends.sql import _ext as sql_text
 
     return len(sql_text.statements(text.encode(errors="replace").decode() + " more")) == 1
 

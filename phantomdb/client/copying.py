@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Unpack
 
 from phantomdb.client.connection import Connection
 from phantomdb.client.files import download_part
-from phantomdb.core._ext.storage.disk.files import PosixFileSystem
+from phantomdb.core._ext.storage.disk import PosixFileSystem
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.storage.building import building
 from phantomdb.core.storage.file_names import API_KEYS, MEMORY, is_ours

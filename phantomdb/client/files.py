@@ -19,7 +19,7 @@ from msgspec.structs import asdict
 from phantomdb.client.connection import Connection
 from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core.errors import CorruptionError
-from phantomdb.frontends.sql._ext import sql_text
+from phantomdb.frontends.sql import _ext as sql_text
 from phantomdb.protocol.answers import Copied, Done, Imported, Message, Rows, Written
 from phantomdb.protocol.errors import AnswerLost, CallTooLarge, ConnectionLost, FileLost
 from phantomdb.protocol.values import packed

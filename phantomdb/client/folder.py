@@ -19,7 +19,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from phantomdb.core._ext.storage.disk.folders import wait_for_release
+from phantomdb.core._ext.storage.disk import wait_for_release
 from phantomdb.core.errors import DatabaseLocked, FileMissing, PhantomError
 from phantomdb.core.storage.file_names import LOCK
 from phantomdb.protocol.errors import Unauthorized, error_of

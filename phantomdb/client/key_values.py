@@ -13,7 +13,7 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, Only, Operation, Source, method
 from phantomdb.client.states import NONE, SessionState
 from phantomdb.client.upkeep import value_of
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import SnapshotClosed, TransactionClosed
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 from phantomdb.core.storage.transactions import TransactionKeyValue

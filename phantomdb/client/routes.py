@@ -292,7 +292,7 @@ def hash_slot_function(columns: Sequence[Sequence[Any]]) -> Callable[[Any], int]
     """`columns` are those of the answer to "route": the index or name of a parameter, and its kind."""
     from mmh3 import hash64
 
-    from phantomdb.core._ext.codec.key_tuple import KeyCodec
+    from phantomdb.core._ext.codec import KeyCodec
 
     encode, keys = KeyCodec([(kind, False, False) for _, kind in columns]).encode, [key for key, _ in columns]
     return lambda values: hash64(encode([values[key] for key in keys]), signed=False)[0] >> 64 - TREE_BITS

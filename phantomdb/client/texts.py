@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from phantomdb.frontends.sql._ext import sql_text
+from phantomdb.frontends.sql import _ext as sql_text
 
 
 class Effect(Enum):

@@ -19,7 +19,7 @@ from phantomdb.client.sources import Operation, Source
 from phantomdb.client.states import NONE
 from phantomdb.client.transactions import Transaction
 from phantomdb.core.support.blocks import enclosing
-from phantomdb.protocol._ext.coroutines import finish_in_turn
+from phantomdb.protocol._ext import finish_in_turn
 from phantomdb.protocol.drivers import BLOCKING, Arguments, Keywords
 
 

@@ -26,7 +26,7 @@ from phantomdb.dbapi.errors import (
     translated,
 )
 from phantomdb.embedded.database import Database
-from phantomdb.query._ext.result.cursor import ResultCursor
+from phantomdb.query._ext.result import ResultCursor
 from phantomdb.query.support.hints import CONNECTION, lead
 
 if TYPE_CHECKING:

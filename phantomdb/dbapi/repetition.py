@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
-from phantomdb.query._ext.result.cursor import KeptCalls
+from phantomdb.query._ext.result import KeptCalls
 
 if TYPE_CHECKING:
     from phantomdb.query.sessions.session import Session

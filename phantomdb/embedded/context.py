@@ -163,7 +163,7 @@ class _ExplainingContext(Context):
         self._plans = plans
 
     def sql(self, text: str, parameters: Parameters = ()) -> Result:
-        from phantomdb.frontends.sql._ext import sql_text
+        from phantomdb.frontends.sql import _ext as sql_text
 
         session, line = self._open(), calling_place()
         if (line, text) not in self._plans and len(sql_text.statements(text)) == 1:  # else the others would run twice

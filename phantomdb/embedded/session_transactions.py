@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import ParamSpec, Self, TypeVar
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import InvalidArgument, TransactionClosed
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue

@@ -19,8 +19,8 @@ from typing import IO, TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core.errors import StorageError
 from phantomdb.files.files import opened
-from phantomdb.query._ext.values.kernels.dates import session_zone
-from phantomdb.query._ext.wire.field_writer import WATCH_ESCAPES, Columns, LineFormat, RowWriter
+from phantomdb.query._ext.values.kernels import session_zone
+from phantomdb.query._ext.wire import WATCH_ESCAPES, Columns, LineFormat, RowWriter
 from phantomdb.query.errors import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
 from phantomdb.query.loading.column_names import unique_names
 from phantomdb.query.loading.formats import FileFormat

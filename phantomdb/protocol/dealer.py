@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.protocol import frames
-from phantomdb.protocol._ext.zmtp import Frames, framed
+from phantomdb.protocol._ext import Frames, framed
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.protocol.values import codec, packed
 

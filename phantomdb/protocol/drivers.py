@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Coroutine
 from typing import Any, Protocol, TypeVar
 
-from phantomdb.protocol._ext.coroutines import finish, finish_in_turn
+from phantomdb.protocol._ext import finish, finish_in_turn
 
 T = TypeVar("T")
 Steps = Coroutine[object, None, T]  # a coroutine of the client, which awaits nothing but its driver

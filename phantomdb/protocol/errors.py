@@ -9,7 +9,7 @@ from functools import cache
 from typing import Any
 
 from phantomdb.core import errors
-from phantomdb.core._ext.support.giving_up import GiveUp
+from phantomdb.core._ext.support import GiveUp
 from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
 
 __all__ = [

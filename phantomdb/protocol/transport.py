@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from phantomdb.core.support.system import IS_PORTABLE
-from phantomdb.protocol._ext.line import Line
+from phantomdb.protocol._ext import Line
 from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Message
 from phantomdb.protocol.dealer import FAR, Dealer, SealedDealer
 from phantomdb.protocol.drivers import Driver

@@ -26,9 +26,9 @@ from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 from phantomdb.core.errors import CorruptionError
-from phantomdb.protocol._ext.messagepack import Codec, Extension
+from phantomdb.protocol._ext import Codec, Extension
 from phantomdb.protocol.errors import NotSendable
-from phantomdb.query._ext.values.timestamps import is_infinite
+from phantomdb.query._ext.values import is_infinite
 from phantomdb.query.errors import DatetimeOutOfRange
 from phantomdb.query.values import JSON_NULL, Interval, JsonNull
 from phantomdb.query.values.infinite import infinite

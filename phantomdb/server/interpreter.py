@@ -13,8 +13,8 @@ from contextvars import Context
 from sys import getallocatedblocks, setswitchinterval
 from time import monotonic
 
-from phantomdb.core._ext.support.budget import wraps_allocators
-from phantomdb.server._ext.arenas import manage_arenas
+from phantomdb.core._ext.support import wraps_allocators
+from phantomdb.server._ext import manage_arenas
 
 # Python's own thresholds cause several times as many full garbage collections while clients connect.
 GARBAGE_THRESHOLDS = 10_000, 5, 5

@@ -32,7 +32,7 @@ from phantomdb.core.storage.file_names import API_KEYS
 from phantomdb.core.storage.permissions import private_file
 from phantomdb.core.support import system
 from phantomdb.query.roles import AnyRole
-from phantomdb.server._ext.file_state import FileState
+from phantomdb.server._ext import FileState
 from phantomdb.server.scram import verifier_of
 
 FILE_NAME = API_KEYS

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, TypeVar
 from weakref import WeakValueDictionary, ref
 
 from phantomdb.core.errors import PhantomError, RetryableConflict
-from phantomdb.query._ext.state.backend_runs import BackendRuns
+from phantomdb.query._ext.state import BackendRuns
 from phantomdb.query.activity.history import TEXT_MAX, History, Statement, Watched
 from phantomdb.query.errors import FeatureNotSupported, SessionTerminated, StatementCancelled
 from phantomdb.query.support.budgets import explained

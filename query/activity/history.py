@@ -9,8 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core.errors import ForkedProcess
 from phantomdb.core.support.traffic import unclaimed
-from phantomdb.query._ext.state.backend_runs import TEXT_MAX, Statement
-from phantomdb.query._ext.state.statement_statistics import HistoryFields, StatementStatistics
+from phantomdb.query._ext.state import TEXT_MAX, HistoryFields, Statement, StatementStatistics
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.locks.advisory import AdvisoryHolder

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.query._ext.rows.arrow.writer import ArrowInput, python_values
+from phantomdb.query._ext.rows.arrow import ArrowInput, python_values
 from phantomdb.query.arrow import values as arrow_values
 from phantomdb.query.arrow.values import digits_of, read_document
 from phantomdb.query.errors import NumericTooWide

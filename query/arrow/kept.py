@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.spilling.holding import SpillFile
+from phantomdb.query._ext.rows.spilling import SpillFile
 from phantomdb.query.memory.workspace import Workspace
 from phantomdb.query.memory_account import FREE_BYTES, Claim
 

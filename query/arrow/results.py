@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from msgspec import DecodeError, msgpack
 
 from phantomdb.core.errors import CorruptionError
-from phantomdb.query._ext.wire.field_writer import Columns
+from phantomdb.query._ext.wire import Columns
 from phantomdb.query.arrow.columns import as_stored, for_users, is_open, to_python, user_type
 from phantomdb.query.memory.portions import PORTION_BYTES
 from phantomdb.query.values import INT, Type

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.query._ext.values.numerics import scale_of
+from phantomdb.query._ext.values import scale_of
 from phantomdb.query.errors import NumericTooWide
 from phantomdb.query.values import BYTES, INT, Kind, Type
 

@@ -13,9 +13,9 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
-from phantomdb.core._ext.codec import document
-from phantomdb.query._ext.rows.arrow.writer import python_values
-from phantomdb.query._ext.values.numerics import round_half_away
+from phantomdb.core._ext import codec as document
+from phantomdb.query._ext.rows.arrow import python_values
+from phantomdb.query._ext.values import round_half_away
 from phantomdb.query.errors import DatetimeOutOfRange, NumericTooWide
 from phantomdb.query.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.query.values import JSON_NULL, Interval, JsonNull, Kind, Type

@@ -7,8 +7,8 @@ import struct
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.values.uuids import read_uuid, uuid_of, write_uuid
+from phantomdb.core._ext.codec import unchanged
+from phantomdb.query._ext.values import read_uuid, uuid_of, write_uuid
 from phantomdb.query.errors import InvalidParameterValue, InvalidTextRepresentation
 from phantomdb.query.types import Cast, Context, DataType, Kind, Primitive, Type
 from phantomdb.query.types.registry import register

@@ -12,7 +12,7 @@ from itertools import repeat
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from phantomdb.query import context
-from phantomdb.query._ext.text.containers import binary_fields
+from phantomdb.query._ext.text import binary_fields
 from phantomdb.query.errors import ArraySubscriptError, DatatypeMismatch, FeatureNotSupported
 from phantomdb.query.types import Cast, Composite, Context, DataType, Kind, Type
 from phantomdb.query.types.registry import register, with_oid

@@ -11,8 +11,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.query._ext.values.kernels.dates import write_timestamptz
-from phantomdb.query._ext.values.timestamps import moved, write_date, write_time, write_timestamp
+from phantomdb.query._ext.values import moved, write_date, write_time, write_timestamp
+from phantomdb.query._ext.values.kernels import write_timestamptz
 from phantomdb.query.errors import DatetimeOutOfRange
 from phantomdb.query.types import Primitive, Type
 from phantomdb.query.types.registry import register

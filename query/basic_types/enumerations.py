@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import cached_property
 
-from phantomdb.core._ext.codec.objects import unchanged
+from phantomdb.core._ext.codec import unchanged
 from phantomdb.query.errors import InvalidTextRepresentation, UndefinedFunction
 from phantomdb.query.functions.registry import Like, scalar
 from phantomdb.query.types import Cast, Context, DataType, Kind, Type

@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.values.kernels.dates import write_interval
+from phantomdb.query._ext.values.kernels import write_interval
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.types import Kind, Primitive, Type
 from phantomdb.query.types.registry import register

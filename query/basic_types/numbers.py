@@ -9,7 +9,7 @@ from decimal import Decimal
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from phantomdb.query._ext.values.numerics import (
+from phantomdb.query._ext.values import (
     DIGITS_AFTER_POINT_MAX,
     NumericSource,
     cast_to_numeric,

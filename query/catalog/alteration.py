@@ -11,7 +11,7 @@ from datetime import timedelta
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec.objects import unchanged
+from phantomdb.core._ext.codec import unchanged
 from phantomdb.query import context
 from phantomdb.query.catalog import names
 from phantomdb.query.catalog.catalog import Catalog

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
-from phantomdb.query._ext.plans import walks
+from phantomdb.query._ext import plans as walks
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import ForeignKey, Index, StoredExpression, Table, View
 from phantomdb.query.errors import DependentObjects

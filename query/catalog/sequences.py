@@ -29,10 +29,10 @@ from typing import TYPE_CHECKING, Literal, TypeVar
 from msgspec import DecodeError, msgpack
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NotLeader, PhantomError
 from phantomdb.core.storage.transactions import KeyTransaction, run
-from phantomdb.query._ext.rows.counters import Counter
+from phantomdb.query._ext.rows import Counter
 from phantomdb.query.catalog.catalog import FIRST_ID
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, LARGE_VALUES, counter_key, restart_key
 from phantomdb.query.catalog.objects import Sequence
@@ -44,7 +44,7 @@ from phantomdb.query.errors import (
 )
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+    from phantomdb.core._ext.storage.transactions import TransactionKeySpace
     from phantomdb.core.storage.store import Store
     from phantomdb.core.storage.term import Term
 

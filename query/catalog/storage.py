@@ -29,8 +29,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTooOld
 from phantomdb.core.storage.consumers import followed_names
 from phantomdb.core.storage.limits import FORMAT_OF_BACKLOGS, FORMAT_OF_DEFINITIONS

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import Engine, KeySpace
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, UPKEEP, after
 
 # The statistics that query/tables/upkeep.py reports, for databases where it does not run.

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.rows.writing.row_changes import OnConflict, RowChange, RowDelete, RowInsert, RowUpdate
-from phantomdb.query._ext.values.row_expressions import RowExpression, RowFunction
+from phantomdb.query._ext.rows.writing import OnConflict, RowChange, RowDelete, RowInsert, RowUpdate
+from phantomdb.query._ext.values import RowExpression, RowFunction
 from phantomdb.query.catalog.objects import View
 from phantomdb.query.changes import effects
 from phantomdb.query.changes.programs import ChangeProgram, RowSubquery, over_row
@@ -38,7 +38,7 @@ from phantomdb.query.tables.statement import require_changeable
 from phantomdb.query.values import BOOL, BYTES, INT
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.writing.write_rules import Operation
+    from phantomdb.query._ext.rows.writing import Operation
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.changes.instead import ViewChange
     from phantomdb.query.changes.merges import RowMerge

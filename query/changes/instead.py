@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.spilling.spool import Spool
-from phantomdb.query._ext.values.row_expressions import RowExpression, computed_rows
+from phantomdb.query._ext.rows.spilling import Spool
+from phantomdb.query._ext.values import RowExpression, computed_rows
 from phantomdb.query.catalog.triggers import table_for
 from phantomdb.query.tables.row_triggers import Event, triggers_of
 

@@ -7,17 +7,22 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
-from phantomdb.query._ext.rows.writing.keys_ahead import BATCH_ROWS, with_keys_ahead
-from phantomdb.query._ext.rows.writing.row_changes import require_unchanged, set_checks
-from phantomdb.query._ext.rows.writing.row_writer import RowWriter, Unfinished
-from phantomdb.query._ext.rows.writing.statement_end import finish
-from phantomdb.query._ext.values.row_expressions import RowExpression, computed_rows
+from phantomdb.query._ext.rows.spilling import KeyCounts
+from phantomdb.query._ext.rows.writing import (
+    BATCH_ROWS,
+    RowWriter,
+    Unfinished,
+    finish,
+    require_unchanged,
+    set_checks,
+    with_keys_ahead,
+)
+from phantomdb.query._ext.values import RowExpression, computed_rows
 from phantomdb.query.errors import CardinalityViolation
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.rows.writing.write_rules import Operation
+    from phantomdb.core._ext.storage.transactions import TransactionCore
+    from phantomdb.query._ext.rows.writing import Operation
     from phantomdb.query.result import Row
     from phantomdb.query.tables.rows import RowTransaction
     from phantomdb.query.tables.rules import TableRules

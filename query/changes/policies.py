@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.query._ext.rows.kept_results import exact_key
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.rows import exact_key
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.errors import InsufficientPrivilege
 from phantomdb.query.planning.function_inputs import named_by_functions
 from phantomdb.query.plans import plan

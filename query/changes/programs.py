@@ -17,15 +17,8 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
 from msgspec import Struct
 
-from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
-from phantomdb.query._ext.rows.spilling.spool import spooled
-from phantomdb.query._ext.values.row_expressions import (
-    ColumnValue,
-    Constant,
-    EvaluationContext,
-    RowExpression,
-    computed_rows,
-)
+from phantomdb.query._ext.rows.spilling import KeyCounts, spooled
+from phantomdb.query._ext.values import ColumnValue, Constant, EvaluationContext, RowExpression, computed_rows
 from phantomdb.query.errors import FeatureNotSupported, QueryError
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.evaluate import compile_expression
@@ -35,9 +28,8 @@ from phantomdb.query.result import Result, Row, result_of
 from phantomdb.query.tables.rows import DEFAULT
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.rows.writing.row_changes import RowChange
-    from phantomdb.query._ext.rows.writing.row_writer import Unfinished
+    from phantomdb.core._ext.storage.transactions import TransactionCore
+    from phantomdb.query._ext.rows.writing import RowChange, Unfinished
     from phantomdb.query.changes.instead import ViewChange
     from phantomdb.query.changes.merges import RowMerge
     from phantomdb.query.changes.policies import RowChecks, RunQuery

@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.statement_reads import EarlierWrites
-from phantomdb.query._ext.rows.writing.row_writer import RowWriter, Unfinished
-from phantomdb.query._ext.rows.writing.statement_end import finish, has_work
+from phantomdb.query._ext.rows import EarlierWrites
+from phantomdb.query._ext.rows.writing import RowWriter, Unfinished, finish, has_work
 from phantomdb.query.plans import plan
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.values.row_expressions import EvaluationContext
+    from phantomdb.core._ext.storage.transactions import TransactionCore
+    from phantomdb.query._ext.values import EvaluationContext
     from phantomdb.query.catalog.sequences import SequenceStore
     from phantomdb.query.tables.rules import TableRules
 

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.storage.consumers import END_KEY, FIRST_KEY, PREFIX, Consumer, decode, encode, followed_names
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS

@@ -8,7 +8,7 @@ from contextlib import closing, contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Generic, TypeVar
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import ConsumerLost, DiskFull, FeedLost, ReadOnlyDatabase, SnapshotTooOld
 from phantomdb.core.storage.consumers import PREFIX, decode
 from phantomdb.core.storage.timestamps import LOGICAL_BITS

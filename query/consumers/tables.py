@@ -7,7 +7,7 @@ from contextlib import closing, suppress
 from itertools import starmap
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import FeedLost
 from phantomdb.core.storage.feed import MOST_BATCH_BYTES, Batch, Change, open_feed
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY

@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterable, Sequence
 from typing import TYPE_CHECKING, TypeVar, cast
 
-from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.core._ext.support import require_thread
 from phantomdb.query.errors import QueryError
 from phantomdb.query.execution.plan_cache import PreparedQueries, PreparedQuery
 from phantomdb.query.execution.statements import Executor

@@ -11,7 +11,7 @@ from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
-from phantomdb.query._ext.rows.writing.row_changes import set_checks
+from phantomdb.query._ext.rows.writing import set_checks
 from phantomdb.query.access.calls import require_calls_of_writes, require_unrevoked_in_write
 from phantomdb.query.catalog.dependencies import index_columns_of
 from phantomdb.query.catalog.objects import Table
@@ -34,7 +34,7 @@ from phantomdb.query.tables.writer import TableWriter
 from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.writing.row_writer import Unfinished
+    from phantomdb.query._ext.rows.writing import Unfinished
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Index
     from phantomdb.query.execution.session_state import SessionState

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.query._ext.rows.row_reads import spaced_keys
+from phantomdb.query._ext.rows import spaced_keys
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.objects import Table

@@ -22,10 +22,10 @@ from collections.abc import Callable, Hashable, Sequence
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.query._ext.rows.plan_runs import PreparedRun
-from phantomdb.query._ext.rows.spilling.holding import size_of
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.support import require_thread
+from phantomdb.query._ext.rows import PreparedRun
+from phantomdb.query._ext.rows.spilling import size_of
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, VERSION_KEY
 from phantomdb.query.engine import SharedCache
@@ -46,7 +46,7 @@ from phantomdb.query.plans.rewrite import parts_among, walk
 from phantomdb.query.support.bounded import Bounded
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
+    from phantomdb.core._ext.storage.engine import Engine
     from phantomdb.query.changes.programs import ChangeProgram
     from phantomdb.query.engine import QueryEngine
     from phantomdb.query.execution.guarded import Guarded

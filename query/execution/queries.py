@@ -22,10 +22,10 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.core._ext.support import require_thread
 from phantomdb.core.errors import PhantomError
 from phantomdb.query import context
-from phantomdb.query._ext.rows.row_operators import TooManyRows, as_they_are
+from phantomdb.query._ext.rows import TooManyRows, as_they_are
 from phantomdb.query.errors import (
     DatetimeOutOfRange,
     FeatureNotSupported,

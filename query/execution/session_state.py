@@ -19,12 +19,12 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.core._ext.support import require_thread
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support.stopping import step_aside
-from phantomdb.query._ext.state.session_fields import SessionFields
+from phantomdb.query._ext.state import SessionFields
 from phantomdb.query.activity.backends import Backend, Backends
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.query.context import WITHOUT_TRANSACTION, Configuration, Sequences, StatementContext
@@ -48,9 +48,9 @@ from phantomdb.query.tables.temporary import TemporaryObjects
 if TYPE_CHECKING:
     from weakref import ref
 
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.store import Store
-    from phantomdb.query._ext.rows.writes import LoneChanges
+    from phantomdb.query._ext.rows import LoneChanges
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Sequence as SequenceObject
     from phantomdb.query.catalog.objects import Table
@@ -196,7 +196,7 @@ class SessionState(SessionFields):
 
     def note_functions(self) -> None:
         """Updates `scope` after a change of the Python functions. Any thread may call this."""
-        from phantomdb.query._ext.rows.python_calls import note_functions
+        from phantomdb.query._ext.rows import note_functions
 
         note_functions(self)
 

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.storage.transactions import Reader
 from phantomdb.query import context
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.arrow.columns import has_any_length
 from phantomdb.query.arrow.rows import scanned_table
 from phantomdb.query.catalog.virtual import Viewpoint

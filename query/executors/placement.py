@@ -15,7 +15,7 @@ from phantomdb.core.errors import GroupUnavailable
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Index, Table
     from phantomdb.query.changes.programs import ChangeProgram

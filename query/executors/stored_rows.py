@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from typing import Protocol
 
-from phantomdb.query._ext.rows.spilling.spool import Spool
+from phantomdb.query._ext.rows.spilling import Spool
 from phantomdb.query.arrow.results import ReceivedRows
 from phantomdb.query.executors.vector.results import VectorResult
 from phantomdb.query.memory.portions import portions

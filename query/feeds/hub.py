@@ -21,10 +21,10 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import DatabaseClosed, FeedLost, GroupUnavailable, PhantomError, SnapshotTooOld
 from phantomdb.core.storage.feed import WAIT_MS, Batch, Change, Wanted, open_feed
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import QueryError

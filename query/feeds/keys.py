@@ -16,7 +16,7 @@ from phantomdb.query.planning.dependencies import Dependency
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionScan
+    from phantomdb.core._ext.storage.transactions import TransactionScan
     from phantomdb.core.storage.feed import Batch
 
 KEY, RANGE = -1, -2

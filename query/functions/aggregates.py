@@ -20,8 +20,8 @@ from decimal import Decimal
 from functools import partial
 from typing import Any, Generic, TypeVar
 
-from phantomdb.query._ext.rows.aggregates import ArrayAggregate, Count, Extreme, StringAggregate, Truth
-from phantomdb.query._ext.values.numerics import IntSum, NumericAverage, NumericSum
+from phantomdb.query._ext.rows import ArrayAggregate, Count, Extreme, StringAggregate, Truth
+from phantomdb.query._ext.values import IntSum, NumericAverage, NumericSum
 from phantomdb.query.errors import (
     DatetimeOutOfRange,
     InvalidParameterValue,
@@ -182,7 +182,7 @@ class IntervalAverage(_IntervalSum):
 
 def interval_average(months: int | Decimal, days: int | Decimal, microseconds: int | Decimal, count: int) -> Interval:
     """The average of intervals whose parts have these sums."""
-    from phantomdb.query._ext.values.kernels.dates import divide
+    from phantomdb.query._ext.values.kernels import divide
 
     return divide(Interval(int(months), int(days), int(microseconds)), count)
 

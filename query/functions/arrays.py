@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import cache, lru_cache, partial
 from typing import Any, TypeVar
 
-from phantomdb.query._ext.rows import aggregates as kernels
-from phantomdb.query._ext.values.kernels.texts import join_items, split
+from phantomdb.query._ext import rows as kernels
+from phantomdb.query._ext.values.kernels import join_items, split
 from phantomdb.query.errors import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
 from phantomdb.query.functions import long_arrays
 from phantomdb.query.functions.duckdb_sql import SHORT_TEXT, once, text_of

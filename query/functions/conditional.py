@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TypeVar
 
-from phantomdb.query._ext.rows.aggregates import extreme, nullif
+from phantomdb.query._ext.rows import extreme, nullif
 from phantomdb.query.errors import CheckViolation, FeatureNotSupported, NotNullViolation
 from phantomdb.query.functions.duckdb_sql import once
 from phantomdb.query.functions.properties import Digits, Operation

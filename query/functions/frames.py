@@ -12,7 +12,7 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any, NamedTuple
 
-from phantomdb.query._ext.values.row_expressions import interval_key
+from phantomdb.query._ext.values import interval_key
 from phantomdb.query.errors import InvalidPrecedingOrFollowingSize, NullValueNotAllowed
 from phantomdb.query.functions.registry import resolve
 from phantomdb.query.values import DOUBLE, INTERVAL, NUMERIC, Interval, Kind, Type

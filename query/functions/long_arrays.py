@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Sequence
 from threading import local
 from typing import Any, TypeVar
 
-from phantomdb.query._ext.rows.aggregates import LONG_ARRAY
+from phantomdb.query._ext.rows import LONG_ARRAY
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.values.ordering import Key
 

@@ -7,7 +7,7 @@ with member({"a": 1}, {b,0}, 2)       {"a": 1, "b": [2]}     a number creates an
 
 from __future__ import annotations
 
-from phantomdb.query._ext.values.kernels.documents import inner
+from phantomdb.query._ext.values.kernels import inner
 from phantomdb.query.errors import (
     ArraySubscriptError,
     FeatureNotSupported,

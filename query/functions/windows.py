@@ -15,7 +15,7 @@ from functools import partial
 from itertools import chain, groupby, repeat
 from typing import Any
 
-from phantomdb.query._ext.rows.windows import dense_rank, edge_value, rank, shifted
+from phantomdb.query._ext.rows import dense_rank, edge_value, rank, shifted
 from phantomdb.query.errors import InvalidArgumentForNthValue, InvalidArgumentForNtile
 from phantomdb.query.functions.duckdb_sql import NULLS, TAIL
 from phantomdb.query.functions.properties import Operation

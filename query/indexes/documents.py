@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import DecodeError, Struct, json
 
-from phantomdb.query._ext.rows.documents.index import DocumentIndex
-from phantomdb.query._ext.rows.documents.matcher import Matcher
+from phantomdb.query._ext.rows.documents import DocumentIndex, Matcher
 from phantomdb.query.catalog.objects import Index, StoredExpression, Table
 from phantomdb.query.errors import FeatureNotSupported, InvalidParameterValue
 from phantomdb.query.functions.documents.matching import tree_of

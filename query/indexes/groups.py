@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from msgspec import msgpack
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query._ext.rows import EntryReader
     from phantomdb.query.indexes.keys import OrderedKeys
     from phantomdb.query.indexes.method import Part, Ranking, Search
 

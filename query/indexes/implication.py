@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import Any
 
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.objects import Index
 from phantomdb.query.errors import QueryError
 from phantomdb.query.functions.properties import COMPARISONS, Operation

@@ -19,8 +19,8 @@ from functools import partial
 from operator import itemgetter
 from typing import Any
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.query._ext.values.row_expressions import only_item
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.query._ext.values import only_item
 from phantomdb.query.catalog.keys import id_prefix, id_range
 from phantomdb.query.errors import NotInThatState
 from phantomdb.query.values import MAX_DECIMAL_PRECISION, Kind, Type, Value

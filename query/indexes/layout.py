@@ -13,8 +13,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
+from phantomdb.query._ext.values import EvaluationContext, RowExpression
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.catalog.objects import Index, IndexState
 from phantomdb.query.indexes.keys import ID_BYTES, ByteRange, OrderedKeys, Row, after
@@ -24,8 +24,8 @@ from phantomdb.query.plans.rewrite import columns_of
 from phantomdb.query.values import Value
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.documents.index import DocumentIndex
-    from phantomdb.query._ext.rows.row_format import ColumnIndex
+    from phantomdb.query._ext.rows import ColumnIndex
+    from phantomdb.query._ext.rows.documents import DocumentIndex
 
 _NO_CONTEXT = EvaluationContext()  # expressions in a definition have no parameters or subqueries
 

@@ -39,8 +39,8 @@ from phantomdb.query.values import ANY, Type, Value
 from phantomdb.query.values.keys import key_format
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.core._ext.storage.transactions import TransactionKeySpace
+    from phantomdb.query._ext.rows import EntryReader
 
 SEARCHED_SHARE = 0.005  # of the rows, assumed to meet a condition that an index searches for
 SEARCH_COST = 10.0  # of starting one search, in rows read in key order

@@ -12,7 +12,7 @@ from functools import partial
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.query._ext.rows.row_format import ColumnIndex
+from phantomdb.query._ext.rows import ColumnIndex
 from phantomdb.query.catalog.objects import Index, IndexColumn, Table
 from phantomdb.query.errors import ProgramLimitExceeded
 from phantomdb.query.indexes.access import Access, Request
@@ -27,7 +27,7 @@ from phantomdb.query.values import JSON_NULL, JSON_TEXT, Kind, Value
 from phantomdb.query.values.keys import key_format
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.documents.index import DocumentIndex
+    from phantomdb.query._ext.rows.documents import DocumentIndex
 
 MAX_ENTRIES_PER_ROW = 10_000  # in one multi-key index
 

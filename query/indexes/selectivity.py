@@ -19,7 +19,7 @@ from decimal import Decimal
 from itertools import pairwise
 from typing import Any, SupportsFloat
 
-from phantomdb.query._ext.values.row_expressions import same
+from phantomdb.query._ext.values import same
 from phantomdb.query.catalog.objects import ColumnStatistics
 from phantomdb.query.errors import QueryError
 from phantomdb.query.functions.properties import Operation

@@ -26,11 +26,9 @@ from typing import Any, NoReturn
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec.document import decode
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.codec.objects import unchanged
+from phantomdb.core._ext.codec import KeyCodec, decode, unchanged
 from phantomdb.core.errors import PhantomError
-from phantomdb.query._ext.values.row_expressions import Constant, EvaluationContext
+from phantomdb.query._ext.values import Constant, EvaluationContext
 from phantomdb.query.catalog.objects import IndexColumn, Table
 from phantomdb.query.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.query.functions.registry import resolve

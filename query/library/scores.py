@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from weakref import WeakKeyDictionary
 
 from phantomdb.query import context
-from phantomdb.query._ext.rows.index_search import EntryReader
-from phantomdb.query._ext.values.row_expressions import FunctionValue, RowExpression
+from phantomdb.query._ext.rows import EntryReader
+from phantomdb.query._ext.values import FunctionValue, RowExpression
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import UndefinedObject
 from phantomdb.query.functions.properties import Operation
@@ -31,7 +31,7 @@ from phantomdb.query.values import BIGINT, DOUBLE, TEXT
 if TYPE_CHECKING:
     from phantomdb.query.execution.session_state import SessionState
     from phantomdb.query.indexes.groups import GroupSearch
-    from phantomdb.query.library._ext.search.bm25 import ScoredTerm
+    from phantomdb.query.library._ext.search import ScoredTerm
     from phantomdb.query.tables.rows import RowTransaction
 
 

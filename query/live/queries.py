@@ -30,9 +30,9 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec import document
+from phantomdb.core._ext import codec as document
 from phantomdb.core.errors import PhantomError
-from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query._ext.values import FieldMismatch
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import walk

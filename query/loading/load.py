@@ -18,13 +18,13 @@ from functools import partial
 from itertools import chain, compress
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import LimitExceeded, PhantomError, RetryableConflict
 from phantomdb.core.storage.locks import Mode
 from phantomdb.core.support.stopping import check
-from phantomdb.query._ext.rows.arrow.writer import encode_rows, insert_rows
-from phantomdb.query._ext.rows.packed_pairs import DistinctPairs
-from phantomdb.query._ext.rows.writing.large_values import separated
+from phantomdb.query._ext.rows import DistinctPairs
+from phantomdb.query._ext.rows.arrow import encode_rows, insert_rows
+from phantomdb.query._ext.rows.writing import separated
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.query.catalog.objects import Column, Table, View
 from phantomdb.query.catalog.storage import fence_key

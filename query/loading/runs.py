@@ -16,7 +16,7 @@ from types import TracebackType
 from typing import IO
 
 from phantomdb.core.errors import DiskFull, StorageError
-from phantomdb.query._ext.rows.packed_pairs import PackedPairs, UnpackedPairs
+from phantomdb.query._ext.rows import PackedPairs, UnpackedPairs
 
 Pair = tuple[bytes, bytes]
 CHUNK_BYTES = 256 << 10  # of each run are in memory while they are merged

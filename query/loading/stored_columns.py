@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.arrow.writer import value_bytes
-from phantomdb.query._ext.wire import field_reader
+from phantomdb.query._ext import wire as field_reader
+from phantomdb.query._ext.rows.arrow import value_bytes
 from phantomdb.query.arrow.columns import arrow_type
 from phantomdb.query.errors import QueryError
 from phantomdb.query.loading.exact_casts import may_change

@@ -19,8 +19,8 @@ from uuid import UUID
 
 from msgspec import Struct
 
-from phantomdb.query._ext.rows.arrow.writer import python_values
-from phantomdb.query._ext.rows.spilling.holding import size_of
+from phantomdb.query._ext.rows.arrow import python_values
+from phantomdb.query._ext.rows.spilling import size_of
 from phantomdb.query.arrow.columns import arrow_type, to_python
 from phantomdb.query.errors import DatatypeMismatch, FeatureNotSupported, QueryError
 from phantomdb.query.loading.exact_casts import CENTS_LOST_FROM, exact_caster

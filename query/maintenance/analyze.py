@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.row_reads import sample_rows
+from phantomdb.query._ext.rows import sample_rows
 from phantomdb.query.catalog.objects import Table, TableStatistics
 from phantomdb.query.catalog.storage import save_statistics
 from phantomdb.query.planning.statistics import column_statistics, compared

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.query._ext.rows.spilling.holding import size_of
+from phantomdb.query._ext.rows.spilling import size_of
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.wire.field_writer import Columns
+    from phantomdb.query._ext.wire import Columns
 
 T = TypeVar("T")
 PORTION_BYTES = 2 << 20

@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 from msgspec import Struct
 
-from phantomdb.query._ext.rows.spilling.sorter import Sorter
+from phantomdb.query._ext.rows.spilling import Sorter
 from phantomdb.query.memory_account import Claim, claim_for
 
 T = TypeVar("T")

@@ -12,11 +12,11 @@ import itertools
 import os
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.query.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
 
 PREFIX = 0x6E  # b"n"
 CHANNEL_BYTES_MAX, PAYLOAD_BYTES_MAX = 63, 7999  # as in PostgreSQL

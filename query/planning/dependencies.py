@@ -20,7 +20,7 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import astuple
 
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Function, Table
 from phantomdb.query.errors import FeatureNotSupported, QueryError

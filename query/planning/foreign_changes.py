@@ -12,7 +12,7 @@ import time
 import weakref
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import PhantomError
 from phantomdb.query.catalog.keys import ROWS_PREFIX, id_range
 

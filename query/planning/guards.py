@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.errors import QueryError
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.planning.optimizer.constants import fold_case

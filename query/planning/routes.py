@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
+from phantomdb.core._ext.codec import KeyCodec
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Function, Table

@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.query._ext.rows.row_reads import sample_rows
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
+from phantomdb.query._ext.rows import sample_rows
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.plans.plan import ROW_KEY
 from phantomdb.query.tables.layout import TableLayout
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
+    from phantomdb.core._ext.storage.engine import Engine
 
 T = TypeVar("T")
 COUNTED_ROWS = 20_000  # counted one by one, in some milliseconds; the rest is estimated

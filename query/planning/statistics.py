@@ -23,11 +23,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.core.errors import CorruptionError, GroupUnavailable
-from phantomdb.query._ext.rows.change_counts import ChangeCounts
-from phantomdb.query._ext.rows.large_values import stored_size
-from phantomdb.query._ext.rows.spilling.holding import size_of
+from phantomdb.query._ext.rows import ChangeCounts, stored_size
+from phantomdb.query._ext.rows.spilling import size_of
 from phantomdb.query.catalog.objects import ColumnStatistics, Table, TableStatistics
 from phantomdb.query.planning.sampling import (
     COUNTED_ROWS,

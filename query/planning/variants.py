@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from phantomdb.query._ext.values.row_expressions import Constant, EvaluationContext
+from phantomdb.query._ext.values import Constant, EvaluationContext
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.indexes.access import Statistics

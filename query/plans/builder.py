@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec.objects import classes_of
+from phantomdb.core._ext.codec import classes_of
 from phantomdb.query import values as value_types
-from phantomdb.query._ext.values.numerics import numeric_in_range
+from phantomdb.query._ext.values import numeric_in_range
 from phantomdb.query.errors import (
     CannotCoerce,
     DatatypeMismatch,
@@ -861,7 +861,7 @@ def type_of_value(value: object) -> Type:
 
 def _json_type(value: object) -> Type:
     """The type JSON, after checking that `value` can be encoded. May raise FeatureNotSupported or LimitExceeded."""
-    from phantomdb.core._ext.codec import document
+    from phantomdb.core._ext import codec as document
 
     if value is not value_types.JSON_NULL:
         try:

@@ -7,8 +7,8 @@ Each run would give the same dict. A program that changes it would change all la
 
 from __future__ import annotations
 
-from phantomdb.query._ext.rows.undecoded import copied
-from phantomdb.query._ext.values.row_expressions import FunctionValue, RowExpression
+from phantomdb.query._ext.rows import copied
+from phantomdb.query._ext.values import FunctionValue, RowExpression
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import PARAMETER, SUBQUERY, facts
 from phantomdb.query.plans.rewrite import walk

@@ -18,16 +18,9 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.query._ext.rows.undecoded import DecodedMembers, DecodedValue, UndecodedPart, UuidBytes
-from phantomdb.query._ext.values.numerics import (
-    NumericCall,
-    NumericComparison,
-    NumericKernel,
-    NumericSource,
-    unboxed,
-)
-from phantomdb.query._ext.values.row_expressions import (
+from phantomdb.core._ext.support import require_thread
+from phantomdb.query._ext.rows import DecodedMembers, DecodedValue, UndecodedPart, UuidBytes
+from phantomdb.query._ext.values import (
     Arithmetic,
     BetweenTest,
     CaseValue,
@@ -43,6 +36,10 @@ from phantomdb.query._ext.values.row_expressions import (
     Negation,
     NullTest,
     NumberComparison,
+    NumericCall,
+    NumericComparison,
+    NumericKernel,
+    NumericSource,
     ParameterResult,
     ParameterValue,
     RowExpression,
@@ -54,6 +51,7 @@ from phantomdb.query._ext.values.row_expressions import (
     SubqueryValue,
     float_key,
     number_comparison,
+    unboxed,
 )
 from phantomdb.query.context import running
 from phantomdb.query.errors import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
@@ -131,7 +129,7 @@ def _applied(function: Callable[..., object], arguments: Sequence[RowExpression]
 
 def _part(call: Call, document: RowExpression, step: RowExpression) -> RowExpression:
     """->, ->>, #> or #>> of jsonb that may still be bytes. Only that part is decoded, and only if no step follows."""
-    from phantomdb.query._ext.values.kernels.documents import text_of
+    from phantomdb.query._ext.values.kernels import text_of
 
     name = "#>" if call.operation is Operation.PATH else "->"
     function = registry.resolve(name, [argument.type for argument in call.arguments]).overload.python
@@ -267,7 +265,7 @@ class _Compiler:
         return compiled
 
     def with_quotes(self, call: Call, depth: int) -> RowExpression:
-        from phantomdb.query._ext.values.kernels.documents import with_quotes
+        from phantomdb.query._ext.values.kernels import with_quotes
 
         inputs = {number: position for position, number in enumerate(columns_of(call))}
         compute = partial(with_quotes, compile_expression(call.arguments[0], inputs, self.context))
@@ -295,7 +293,7 @@ class _Compiler:
             others = FunctionValue(python.read, arguments[1:], True)  # no plan keeps it: a pattern may take megabytes
             compiled = StagedCall(python, arguments[0], ParameterResult(self.context, others))
         elif overload.operation is Operation.TRANSACTION_TIME and not arguments:
-            from phantomdb.query._ext.rows.row_times import TransactionTime
+            from phantomdb.query._ext.rows import TransactionTime
 
             compiled = TransactionTime(running, overload.python)
         elif self.has_runs and (for_runs := getattr(overload.python, "for_runs", None)) is not None:

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple, TypeGuard
 
 from msgspec import Struct
 
-from phantomdb.query._ext.plans.gathering import Gatherer
+from phantomdb.query._ext.plans import Gatherer
 from phantomdb.query.functions.properties import COMPARISONS, EQUATING, Operation
 from phantomdb.query.functions.registry import PYTHON_PREFIX, Volatility
 from phantomdb.query.plans import plan

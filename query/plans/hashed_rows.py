@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 
-from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.rows.spilling import KeyCounts
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.plans.subquery_values import Row, derived
 from phantomdb.query.values import Type, Value
 from phantomdb.query.values.ordering import row_key

@@ -26,7 +26,7 @@ from typing import Any, Self, cast
 
 from msgspec import Struct
 
-from phantomdb.query._ext.values.field_path import EQUAL
+from phantomdb.query._ext.values import EQUAL
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import PYTHON_PREFIX, SOLE_OVERLOADS, Overload, overload_of
 from phantomdb.query.support.structs import PublicStruct

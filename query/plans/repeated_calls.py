@@ -15,11 +15,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.kept_results import KeptCall
+from phantomdb.query._ext.rows import KeptCall
 from phantomdb.query.context import StepCounter, running
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
+    from phantomdb.query._ext.values import EvaluationContext, RowExpression
 
 KEPT_BYTES = 8 << 20  # for one place in a statement
 

@@ -12,7 +12,7 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.plans import walks
+from phantomdb.query._ext import plans as walks
 from phantomdb.query.plans import plan
 from phantomdb.query.values import Type
 

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
-from phantomdb.query._ext.rows.spilling.holding import Holding
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.rows.spilling import Holding
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.plans.plan import Subquery, SubqueryKind
 from phantomdb.query.values import Value
 from phantomdb.query.values.ordering import sort_key

@@ -9,11 +9,10 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.support.giving_up import GiveUp, WouldBlock
-from phantomdb.core._ext.support.work_limit import is_inline, revocably
-from phantomdb.query._ext.prepared.changes import ScanChange, ValuesChange
-from phantomdb.query._ext.rows.writing.row_changes import RowChange
-from phantomdb.query._ext.values.row_expressions import ColumnValue, FunctionValue, RowExpression
+from phantomdb.core._ext.support import GiveUp, WouldBlock, is_inline, revocably
+from phantomdb.query._ext.prepared import ScanChange, ValuesChange
+from phantomdb.query._ext.rows.writing import RowChange
+from phantomdb.query._ext.values import ColumnValue, FunctionValue, RowExpression
 from phantomdb.query.changes.as_query import as_query, is_plain
 from phantomdb.query.changes.compile import compile_change
 from phantomdb.query.changes.programs import ChangeProgram, over_row
@@ -30,8 +29,8 @@ from phantomdb.query.values import Kind, Type
 from phantomdb.query.values.casts import caster
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.values.row_expressions import ParameterTypes
+    from phantomdb.core._ext.storage.transactions import TransactionCore
+    from phantomdb.query._ext.values import ParameterTypes
     from phantomdb.query.catalog.sequences import SequenceStore
     from phantomdb.query.execution.plan_cache import PreparedQueries, PreparedQuery
     from phantomdb.query.tables.rows import RowTransaction

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.prepared.statements import RunCounter
-from phantomdb.query._ext.rows.writes import begin as begin_fenced
-from phantomdb.query._ext.rows.writing.document_writer import DocumentWriter
+from phantomdb.query._ext.prepared import RunCounter
+from phantomdb.query._ext.rows import begin as begin_fenced
+from phantomdb.query._ext.rows.writing import DocumentWriter
 from phantomdb.query.prepared.statements import direct_run
 from phantomdb.query.result import Result
 from phantomdb.query.tables.rules import rules_of
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Table
     from phantomdb.query.engine import QueryEngine

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from phantomdb.query._ext.prepared.statements import RunCounter
+from phantomdb.query._ext.prepared import RunCounter
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.prepared.statements import Parameters, Prepared
 from phantomdb.query.result import Result

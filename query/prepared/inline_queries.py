@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.core._ext.support import require_thread
 from phantomdb.query.planning.brevity import brief_rows
 from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
 from phantomdb.query.prepared.plans import prepare

@@ -12,9 +12,8 @@ from collections.abc import Callable, Iterable, Iterator
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core._ext.codec.document import encode
-from phantomdb.core._ext.codec.objects import classes_of
-from phantomdb.query._ext.values.row_expressions import ParameterTypes
+from phantomdb.core._ext.codec import classes_of, encode
+from phantomdb.query._ext.values import ParameterTypes
 from phantomdb.query.functions.properties import COMPARISONS
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import type_of_value

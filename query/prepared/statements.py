@@ -20,11 +20,10 @@ from contextlib import nullcontext
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, NoReturn, Protocol
 
-from phantomdb.core._ext.support.giving_up import OutOfTime, WouldBlock
-from phantomdb.core._ext.support.work_limit import is_inline, limited, revocably
+from phantomdb.core._ext.support import OutOfTime, WouldBlock, is_inline, limited, revocably
 from phantomdb.query import context
-from phantomdb.query._ext.prepared.statements import DirectRun, RunCounter
-from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query._ext.prepared import DirectRun, RunCounter
+from phantomdb.query._ext.values import FieldMismatch
 from phantomdb.query.catalog.keys import CATALOG_PREFIX
 from phantomdb.query.catalog.storage import VERSION_BYTES, fence_key
 from phantomdb.query.errors import (
@@ -43,8 +42,8 @@ from phantomdb.query.sessions.session import Session, StalePlan
 from phantomdb.query.values.parameters import bound_value
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.values.row_expressions import ParameterTypes
+    from phantomdb.core._ext.storage.transactions import TransactionCore
+    from phantomdb.query._ext.values import ParameterTypes
     from phantomdb.query.access.effects import Effects
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.changes.programs import ChangeProgram

@@ -12,7 +12,7 @@ from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from phantomdb.query import context
-from phantomdb.query._ext.rows.python_calls import Invoker, RunCall
+from phantomdb.query._ext.rows import Invoker, RunCall
 from phantomdb.query.context import StatementContext
 from phantomdb.query.errors import (
     DatatypeMismatch,
@@ -33,7 +33,7 @@ from phantomdb.query.values.outputs import python_converter
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.query._ext.values.row_expressions import RowExpression
+    from phantomdb.query._ext.values import RowExpression
 
 STEP_ROWS = 2048  # of a batch for an aggregate, as many as the vector executor gives to a function
 _END = object()

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.query._ext.result.fields import ResultFields
+from phantomdb.query._ext.result import ResultFields
 from phantomdb.query.support.hints import RESULT, hide, lead
 from phantomdb.query.values import Type, in_documents
 from phantomdb.query.values.outputs import document_rows
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     import polars
     import pyarrow as pa
 
-    from phantomdb.query._ext.wire.field_writer import Columns
+    from phantomdb.query._ext.wire import Columns
 
 Row = tuple[Any, ...]
 T = TypeVar("T")

@@ -6,13 +6,13 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.query._ext.rows.spilling.holding import size_of
+from phantomdb.query._ext.rows.spilling import size_of
 from phantomdb.query.values import Kind
 
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.query._ext.rows.spilling.spool import Spool
+    from phantomdb.query._ext.rows.spilling import Spool
     from phantomdb.query.values import Type
 
 PART_BYTES = 1 << 20

@@ -13,7 +13,7 @@ from phantomdb.core.support.clock import started
 from phantomdb.core.support.stopping import step_aside
 from phantomdb.core.version import __version__
 from phantomdb.query import context
-from phantomdb.query._ext.values.uuids import random_uuid
+from phantomdb.query._ext.values import random_uuid
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.query.errors import (
     FeatureNotSupported,

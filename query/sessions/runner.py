@@ -15,14 +15,14 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec import Struct
 
-from phantomdb.core._ext.support.work_limit import is_inline, require_thread
+from phantomdb.core._ext.support import is_inline, require_thread
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import KeyTransaction, Tries
 from phantomdb.core.support.stopping import thread
 from phantomdb.query import context
-from phantomdb.query._ext.support.call_checks import enforcing
-from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query._ext.support import enforcing
+from phantomdb.query._ext.values import FieldMismatch
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import IntegrityViolation, QueryError, ReadOnlyTransaction

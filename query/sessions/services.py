@@ -8,8 +8,7 @@ from math import inf
 
 from msgspec import Struct
 
-from phantomdb.core._ext.support.giving_up import WouldBlock
-from phantomdb.core._ext.support.work_limit import journal
+from phantomdb.core._ext.support import WouldBlock, journal
 from phantomdb.core.errors import OwnSessionNeeded, RetryableConflict
 from phantomdb.core.storage.locks import Mode, Owner, Target
 from phantomdb.core.storage.locks.table import is_timeout

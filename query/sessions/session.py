@@ -20,7 +20,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar
 from weakref import ref
 
-from phantomdb.core._ext.support.work_limit import require_thread, revocably
+from phantomdb.core._ext.support import require_thread, revocably
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.term import LOST

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.query.catalog.keys import CATALOG_PREFIX
 from phantomdb.query.errors import ActiveTransaction, FeatureNotSupported, InvalidParameterValue

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.query._ext.state.session_fields import CallStackFields
+from phantomdb.query._ext.state import CallStackFields
 from phantomdb.query.errors import StatementTooComplex
 
 if TYPE_CHECKING:

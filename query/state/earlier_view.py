@@ -13,8 +13,8 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.rows.statement_reads import EarlierWrites
+    from phantomdb.core._ext.storage.transactions import TransactionCore
+    from phantomdb.query._ext.rows import EarlierWrites
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.tables.rows import RowTransaction
 
@@ -49,7 +49,7 @@ class StatementStart(NamedTuple):
 
 @cache
 def _earlier_writes() -> type[EarlierWrites]:
-    from phantomdb.query._ext.rows.statement_reads import EarlierWrites  # few programs need it
+    from phantomdb.query._ext.rows import EarlierWrites  # few programs need it
 
     return EarlierWrites
 

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.transactions.speculation import Speculation, settle
+from phantomdb.core._ext.storage.transactions import Speculation, settle
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.core.support.stopping import step_aside
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, VERSION_KEY
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
 
 __all__ = ["Pipeline", "settle"]
 _CATALOG_VERSION = bytes([CATALOG_PREFIX]) + VERSION_KEY

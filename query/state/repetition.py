@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable
 from typing import TYPE_CHECKING, Protocol, Self
 
-from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.core._ext.support import require_thread
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.locks.holder import HeldLock

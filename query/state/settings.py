@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Literal, Self
 
 from msgspec import Struct
 
-from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.core._ext.support import require_thread
 from phantomdb.core.storage.transactions import Isolation
-from phantomdb.query._ext.state.session_fields import SettingsFields
+from phantomdb.query._ext.state import SettingsFields
 from phantomdb.query.catalog.objects import DEFAULT_SCHEMA
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from phantomdb.core.errors import RetryableConflict, SnapshotTooOld
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import KeyTransaction
-from phantomdb.query._ext.state.session_fields import TransactionFields
+from phantomdb.query._ext.state import TransactionFields
 from phantomdb.query.catalog.objects import Sequence
 from phantomdb.query.errors import (
     InvalidSavepoint,

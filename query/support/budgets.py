@@ -13,7 +13,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar, cast
 
-from phantomdb.core._ext.support.budget import (
+from phantomdb.core._ext.support import (
     Budget,
     charged_to,
     current_budget,

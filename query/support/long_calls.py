@@ -9,8 +9,8 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from phantomdb.query._ext.support import call_checks
-from phantomdb.query._ext.support.call_checks import enforcing, forget_other_threads
+from phantomdb.query._ext import support as call_checks
+from phantomdb.query._ext.support import enforcing, forget_other_threads
 from phantomdb.query.support.watchdog import INTERVAL_S, threads, watch
 
 __all__ = ["cancel_fast", "check_call", "enforcing", "left_if_cancelled"]

@@ -15,7 +15,7 @@ import sys
 from collections.abc import Callable
 from typing import TypeVar
 
-from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.core._ext.support import require_thread
 from phantomdb.core.support.stopping import thread
 from phantomdb.query.errors import StatementTooComplex
 from phantomdb.query.support.budgets import charged_to, current_budget

@@ -18,11 +18,11 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.support.giving_up import GiveUp
+from phantomdb.core._ext.support import GiveUp
 from phantomdb.core.errors import PhantomError
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.support.call_checks import ThreadLimits, enforcing
+    from phantomdb.query._ext.support import ThreadLimits, enforcing
 
 INTERVAL_S = 0.05  # between two looks at the threads
 OVERRUN_S = 0.02  # of the processor, in one call

@@ -8,14 +8,14 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.spilling.spool import Spool
+from phantomdb.query._ext.rows.spilling import Spool
 from phantomdb.query.catalog.objects import Action
 from phantomdb.query.tables.rows import DEFAULT
 from phantomdb.query.values.casts import caster
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.rows.spilling.keyed import KeyedSpool
+    from phantomdb.core._ext.storage.transactions import TransactionCore
+    from phantomdb.query._ext.rows.spilling import KeyedSpool
     from phantomdb.query.tables.constraints import Departure, Reference
     from phantomdb.query.tables.rows import RowTransaction
 

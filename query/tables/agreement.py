@@ -15,7 +15,7 @@ from collections import Counter
 from itertools import islice
 
 from phantomdb.core.errors import CorruptionError
-from phantomdb.query._ext.rows.large_values import tag_count
+from phantomdb.query._ext.rows import tag_count
 from phantomdb.query.catalog.keys import id_range
 from phantomdb.query.catalog.objects import IndexState, Table
 from phantomdb.query.errors import DatatypeMismatch, NotInThatState, UndefinedFunction

@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.core.storage.timestamps import timestamp_of
 from phantomdb.query.errors import InvalidParameterValue, QueryError
 from phantomdb.query.values import INTERVAL, TEXT, TIMESTAMPTZ, Interval, casts

@@ -19,11 +19,11 @@ from itertools import groupby
 from operator import attrgetter, itemgetter
 from typing import TYPE_CHECKING, NamedTuple, cast
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.storage.feed import Batch, Feed, batches_of, open_feed
-from phantomdb.query._ext.rows.large_values import tag_count
-from phantomdb.query._ext.rows.writing.write_order import read_marks
+from phantomdb.query._ext.rows import tag_count
+from phantomdb.query._ext.rows.writing import read_marks
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY, id_prefix
 from phantomdb.query.catalog.objects import Table

@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, cast
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
+from phantomdb.core._ext.codec import KeyCodec
 from phantomdb.core.errors import PhantomError
 from phantomdb.query.catalog.objects import FLEXIBLE_KEY, Table
 from phantomdb.query.errors import CheckViolation

@@ -24,16 +24,14 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import astuple, replace
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.core.storage.locks import RowMode
-from phantomdb.query._ext.rows.row_format import ColumnIndex
-from phantomdb.query._ext.rows.spilling.keyed import KeyCounts, KeyedSpool
-from phantomdb.query._ext.rows.spilling.spool import spooled
-from phantomdb.query._ext.rows.writing.parents import refer_to
-from phantomdb.query._ext.rows.writing.write_rules import ReferenceRule
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.rows import ColumnIndex
+from phantomdb.query._ext.rows.spilling import KeyCounts, KeyedSpool, spooled
+from phantomdb.query._ext.rows.writing import ReferenceRule, refer_to
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.dependencies import columns_of
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.catalog.objects import Action, ForeignKey, Index, Table

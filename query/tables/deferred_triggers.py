@@ -12,7 +12,7 @@ from operator import itemgetter
 from types import MappingProxyType
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.query._ext.rows.spilling.spool import Spool
+from phantomdb.query._ext.rows.spilling import Spool
 
 if TYPE_CHECKING:
     from phantomdb.query.indexes.keys import Row

@@ -22,7 +22,7 @@ from weakref import WeakKeyDictionary
 
 from msgspec import Struct, field
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.catalog.objects import Index, Table
 from phantomdb.query.indexes.intervals.method import Intervals, Probe

@@ -15,22 +15,21 @@ from typing import TYPE_CHECKING, Any, cast
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.codec.record import RecordCodec
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.query._ext.rows.large_values import LargeValues, tag_count
-from phantomdb.query._ext.rows.row_format import RowFormat
-from phantomdb.query._ext.rows.row_reader import (
+from phantomdb.core._ext.codec import KeyCodec, RecordCodec
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.query._ext.rows import (
     FROM_KEY,
     FROM_NOTHING,
     FROM_RECORD,
     FROM_ROW_KEY,
     FROM_WHOLE_RECORD,
     UNDECODED,
+    LargeValues,
+    RowFormat,
     RowReader,
+    tag_count,
 )
-from phantomdb.query._ext.values.field_path import FieldPath
-from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
+from phantomdb.query._ext.values import EvaluationContext, FieldPath, RowExpression
 from phantomdb.query.catalog.objects import (
     FLEXIBLE_FIELDS,
     FLEXIBLE_KEY,
@@ -51,10 +50,10 @@ from phantomdb.query.values import ANY, BIGINT, Kind, Value
 from phantomdb.query.values.field_values import field_reader
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.keyspace import Snapshot
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-    from phantomdb.query._ext.rows.documents.rows import DocumentRows
-    from phantomdb.query._ext.rows.large_values import _Source as RowSource
+    from phantomdb.core._ext.storage.engine import Snapshot
+    from phantomdb.core._ext.storage.transactions import TransactionKeySpace
+    from phantomdb.query._ext.rows import _Source as RowSource
+    from phantomdb.query._ext.rows.documents import DocumentRows
     from phantomdb.query.tables.collections import CollectionRules
 
 _NO_CONTEXT = EvaluationContext()  # expressions in a definition have no parameters or subqueries
@@ -227,7 +226,7 @@ class TableLayout:
             if (converted is None and not is_searched) or index.owns_by_value:  # a search gives row keys
                 return None
             indexes.append(converted)
-        from phantomdb.query._ext.rows.documents.rows import DocumentRows
+        from phantomdb.query._ext.rows.documents import DocumentRows
 
         id_prefix = None if self.primary_index is None else self.primary_index.keys.prefix
         return DocumentRows(engine, self.keys.prefix, self.keys.codec, indexes, id_prefix)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.writing.write_rules import RowCounts
+    from phantomdb.query._ext.rows.writing import RowCounts
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Table
     from phantomdb.query.tables.layout import TableLayout
@@ -56,7 +56,7 @@ class LayoutCache:
         return self._counts_at(table.id, catalog.database_of(table))
 
     def _counts_at(self, number: int, database: int) -> RowCounts:
-        from phantomdb.query._ext.rows.writing.write_rules import RowCounts
+        from phantomdb.query._ext.rows.writing import RowCounts
 
         return self.counts.setdefault(number, RowCounts(database))
 

@@ -11,7 +11,7 @@ from itertools import chain, islice
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.keyspace import Snapshot
+    from phantomdb.core._ext.storage.engine import Snapshot
     from phantomdb.core.storage.feed import Change
     from phantomdb.core.storage.sharding.feed import ShardedFeed
 

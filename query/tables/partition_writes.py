@@ -22,7 +22,7 @@ from phantomdb.query.tables.row_triggers import BlockTrigger, Routines
 from phantomdb.query.tables.violations import outside_partition
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.writing.write_rules import Operation
+    from phantomdb.query._ext.rows.writing import Operation
     from phantomdb.query.catalog.partitions.routing import Router
     from phantomdb.query.values import Value
 

@@ -9,7 +9,7 @@ from phantomdb.query.catalog.objects import Action
 from phantomdb.query.plans.plan import Expression
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.writing.write_rules import Operation
+    from phantomdb.query._ext.rows.writing import Operation
     from phantomdb.query.catalog.objects import StoredExpression
 
 

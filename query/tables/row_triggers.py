@@ -14,7 +14,7 @@ from copy import copy
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal, Protocol, cast
 
-from phantomdb.query._ext.values.row_expressions import Constant, EvaluationContext
+from phantomdb.query._ext.values import Constant, EvaluationContext
 from phantomdb.query.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
 from phantomdb.query.plans.evaluate import Evaluator, compile_expression
 from phantomdb.query.plans.facts import CONTEXT, facts

@@ -19,10 +19,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 from msgspec import Struct
 from msgspec.structs import astuple
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.core._ext.support.giving_up import GiveUp
-from phantomdb.core._ext.support.work_limit import require_thread
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.support import GiveUp, require_thread
 from phantomdb.core.storage.limits import FORMAT_OF_LARGE_VALUES
 from phantomdb.core.storage.locks import Mode, RowMode
 from phantomdb.core.storage.locks.holder import LockAwaited, RowLock
@@ -30,10 +29,8 @@ from phantomdb.core.storage.transactions import FIRST_PAUSE_S
 from phantomdb.core.support.clock import utc_now
 from phantomdb.core.support.stopping import check
 from phantomdb.query import context
-from phantomdb.query._ext.rows.rows_fields import RowsFields
-from phantomdb.query._ext.rows.spilling.holding import size_of
-from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
-from phantomdb.query._ext.rows.spilling.spool import spooled
+from phantomdb.query._ext.rows import RowsFields
+from phantomdb.query._ext.rows.spilling import KeyCounts, size_of, spooled
 from phantomdb.query.catalog.keys import ROWS_PREFIX, VERSION_KEY, id_range
 from phantomdb.query.catalog.sequences import SequenceStore
 from phantomdb.query.catalog.storage import CatalogCache, Upgrade, fence_key
@@ -349,7 +346,7 @@ class RowTransaction(RowsFields):
 
     def validate_row(self, locks: Sequence[RowLock]) -> None:
         """Makes the statement's end or the commit check what the row_locks() of a row would have ensured."""
-        from phantomdb.query._ext.rows.writing.parents import refer_to  # a program that only reads never loads it
+        from phantomdb.query._ext.rows.writing import refer_to  # a program that only reads never loads it
 
         key, mode = locks[0]
         if mode is RowMode.KEY_SHARE:

@@ -13,11 +13,9 @@ from contextlib import suppress
 from functools import cache, cached_property
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.errors import CorruptionError
-from phantomdb.query._ext.rows.writing.row_writer import RowWriter, Unfinished
-from phantomdb.query._ext.rows.writing.statement_end import finish
-from phantomdb.query._ext.rows.writing.write_rules import IndexRule, Operation, RowRules
+from phantomdb.query._ext.rows.writing import IndexRule, Operation, RowRules, RowWriter, Unfinished, finish
 from phantomdb.query.catalog.dependencies import parts
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.errors import (
@@ -39,8 +37,8 @@ from phantomdb.query.tables.unique_keys import await_deleter, holder
 from phantomdb.query.values import Kind, Type, Value, class_of
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.query._ext.values.row_expressions import RowExpression
+    from phantomdb.core._ext.storage.transactions import TransactionCore
+    from phantomdb.query._ext.values import RowExpression
     from phantomdb.query.catalog.catalog import Catalog
     from phantomdb.query.catalog.objects import Check, ForeignKey, StoredExpression
     from phantomdb.query.catalog.partitions.routing import Router

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.query.catalog.objects import Sequence as SequenceObject
     from phantomdb.query.catalog.sequences import SequenceStore, Skipping
     from phantomdb.query.tables.layout import TableLayout

@@ -13,7 +13,7 @@ from functools import partial
 from itertools import accumulate, count
 from typing import TypeGuard, TypeVar
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.errors import FeedLost, NotLeader, RetryableConflict
 from phantomdb.core.storage.limits import FORMAT_OF_LARGE_VALUES
 from phantomdb.core.storage.sharding import moves, rules

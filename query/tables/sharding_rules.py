@@ -18,8 +18,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.core._ext.storage.sharding.placement import rule_bytes, with_rule_for_nulls
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.sharding import rule_bytes, with_rule_for_nulls
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_ROLES, FORMAT_OF_TYPES
 from phantomdb.core.storage.sharding import moves, rules
 from phantomdb.query.catalog.catalog import Catalog

@@ -12,8 +12,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.writing.row_writer import RowWriter, Unfinished
-from phantomdb.query._ext.rows.writing.statement_end import finish
+from phantomdb.query._ext.rows.writing import RowWriter, Unfinished, finish
 from phantomdb.query.catalog.objects import Table, View
 from phantomdb.query.errors import WrongObjectType
 from phantomdb.query.tables.rows import require_uncapped

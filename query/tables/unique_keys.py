@@ -17,9 +17,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.core._ext.support.giving_up import GiveUp
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.support import GiveUp
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import CONCURRENT_UPDATE, KeyTransaction

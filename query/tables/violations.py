@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec.document import encode, to_json_text
+from phantomdb.core._ext.codec import encode, to_json_text
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import NOT_NULL_CHECK, ForeignKey, Index, Table
 from phantomdb.query.errors import (

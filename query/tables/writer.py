@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.writing.keys_ahead import serials_ahead, with_keys_ahead
-from phantomdb.query._ext.rows.writing.row_writer import RowWriter, Unfinished
+from phantomdb.query._ext.rows.writing import RowWriter, Unfinished, serials_ahead, with_keys_ahead
 from phantomdb.query.indexes.keys import Row
 from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.tables.rows import RowTransaction, get_validated

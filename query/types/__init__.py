@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 from msgspec import StructMeta
 from msgspec.structs import astuple
 
-from phantomdb.core._ext.codec.objects import unchanged
+from phantomdb.core._ext.codec import unchanged
 from phantomdb.query.errors import InvalidParameterValue, UndefinedFunction
 from phantomdb.query.support.encodings import decoded, encoded
 from phantomdb.query.support.structs import IgnoresCommentAndOwner, PublicStruct

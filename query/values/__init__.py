@@ -31,7 +31,7 @@ from decimal import Decimal
 from importlib import import_module
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.codec import objects as _objects
+from phantomdb.core._ext import codec as _objects
 from phantomdb.query.types import Composite as Composite
 from phantomdb.query.types import Enumeration as Enumeration
 from phantomdb.query.types import Kind as Kind

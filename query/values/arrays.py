@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from phantomdb.query._ext.text.containers import read_elements, skip_blanks, write_elements
+from phantomdb.query._ext.text import read_elements, skip_blanks, write_elements
 from phantomdb.query.errors import FeatureNotSupported, InvalidTextRepresentation
 from phantomdb.query.values import Kind, Type
 

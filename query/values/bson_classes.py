@@ -13,8 +13,8 @@ from typing import Any
 from bson import Binary, Code, Decimal128, Int64, MaxKey, MinKey, ObjectId, Regex, Timestamp, errors
 from bson.decimal128 import create_decimal128_context
 
-from phantomdb.core._ext.codec import objects as _objects
-from phantomdb.core._ext.support.giving_up import WrongType, WrongValue
+from phantomdb.core._ext import codec as _objects
+from phantomdb.core._ext.support import WrongType, WrongValue
 from phantomdb.core.errors import CorruptionError
 from phantomdb.query.values import Kind
 

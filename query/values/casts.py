@@ -19,19 +19,19 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.text.containers import write_record
-from phantomdb.query._ext.values.kernels.dates import in_utc, local_date, midnight, midnight_in_utc, to_local
-from phantomdb.query._ext.values.numerics import (
+from phantomdb.core._ext.codec import unchanged
+from phantomdb.query._ext.text import write_record
+from phantomdb.query._ext.values import (
     KERNELS,
     NumericSource,
+    Strict,
     cast_to_integer,
     cast_to_numeric,
     int_in_range,
+    is_infinite,
     number_in_float,
 )
-from phantomdb.query._ext.values.row_expressions import Strict
-from phantomdb.query._ext.values.timestamps import is_infinite
+from phantomdb.query._ext.values.kernels import in_utc, local_date, midnight, midnight_in_utc, to_local
 from phantomdb.query.errors import (
     CannotCoerce,
     InvalidParameterValue,
@@ -265,7 +265,7 @@ def _interval_to_time(value: Interval) -> datetime.time:
 
 
 def _from_json(_source: Type, target: Type, is_explicit: bool) -> Caster:
-    from phantomdb.query._ext.values.kernels.documents import kind_of
+    from phantomdb.query._ext.values.kernels import kind_of
 
     wanted = "number" if target.is_number else "boolean"
     of_float, of_others = (

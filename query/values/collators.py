@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import icu
 
-from phantomdb.query._ext.text.collation_keys import JoinedKeys
+from phantomdb.query._ext.text import JoinedKeys
 from phantomdb.query.errors import InvalidParameterValue, ProgramLimitExceeded
 from phantomdb.query.support.normal_forms import long_runs_of_marks
 from phantomdb.query.support.pattern import pattern

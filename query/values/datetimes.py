@@ -15,8 +15,8 @@ from typing import Any
 from msgspec import Struct
 
 from phantomdb.query import context
-from phantomdb.query._ext.values.kernels.dates import in_utc, to_local
-from phantomdb.query._ext.values.timestamps import is_infinite
+from phantomdb.query._ext.values import is_infinite
+from phantomdb.query._ext.values.kernels import in_utc, to_local
 from phantomdb.query.errors import (
     DatetimeOutOfRange,
     InvalidDatetime,

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.query._ext.values.field_path import EQUAL, EXACT, LONG, NUMBER, FieldMismatch
+from phantomdb.query._ext.values import EQUAL, EXACT, LONG, NUMBER, FieldMismatch
 from phantomdb.query.values import JSON_NULL, Kind, Type, class_of
 from phantomdb.query.values.dynamic_types import is_small_long
 

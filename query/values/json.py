@@ -13,11 +13,9 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core._ext.codec.document import encode, to_json_text
-from phantomdb.query._ext.text.json_parsing import is_usual, read_usual
-from phantomdb.query._ext.text.json_text import write
-from phantomdb.query._ext.values.numerics import cast_to_text
-from phantomdb.query._ext.values.timestamps import is_infinite, write_timestamp
+from phantomdb.core._ext.codec import encode, to_json_text
+from phantomdb.query._ext.text import is_usual, read_usual, write
+from phantomdb.query._ext.values import cast_to_text, is_infinite, write_timestamp
 from phantomdb.query.errors import (
     InvalidTextRepresentation,
     NumericValueOutOfRange,

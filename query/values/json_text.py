@@ -18,8 +18,8 @@ from decimal import Decimal
 from operator import itemgetter
 from typing import Any
 
-from phantomdb.core._ext.codec.document import decode, encode
-from phantomdb.query._ext.text.json_text import read
+from phantomdb.core._ext.codec import decode, encode
+from phantomdb.query._ext.text import read
 from phantomdb.query.errors import StatementTooComplex
 from phantomdb.query.support.pattern import pattern
 from phantomdb.query.values import JSON_NULL, JsonNull

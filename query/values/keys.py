@@ -15,9 +15,8 @@ from functools import lru_cache
 from itertools import repeat
 from typing import Any
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.values.row_expressions import interval_key
+from phantomdb.core._ext.codec import KeyCodec, unchanged
+from phantomdb.query._ext.values import interval_key
 from phantomdb.query.values import Kind, Type
 from phantomdb.query.values.order_bytes import order_bytes
 

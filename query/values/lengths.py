@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from phantomdb.core._ext.support.work_limit import INLINE_LENGTH_MAX, require_thread
+from phantomdb.core._ext.support import INLINE_LENGTH_MAX, require_thread
 from phantomdb.query.errors import ProgramLimitExceeded
 
 LENGTH_MAX = 0x3FFFFFFF  # bytes; PostgreSQL's limit

@@ -13,7 +13,7 @@ import struct
 from collections.abc import Callable
 from decimal import ROUND_HALF_UP, Context, Decimal, DivisionByZero, InvalidOperation, Overflow
 
-from phantomdb.query._ext.values.numerics import (
+from phantomdb.query._ext.values import (
     DIGITS_AFTER_POINT_MAX,
     DIGITS_BEFORE_POINT_MAX,
     KERNELS,

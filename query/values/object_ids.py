@@ -6,7 +6,7 @@ import os
 from itertools import count
 from typing import Any
 
-from phantomdb.core._ext.codec.document import decode
+from phantomdb.core._ext.codec import decode
 from phantomdb.core.support import clock
 from phantomdb.query.values import Kind
 

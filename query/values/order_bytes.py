@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.query._ext.values.json_order import JsonOrder
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.query._ext.values import JsonOrder
 from phantomdb.query.values import JsonNull, Kind, Type
 
 _VALUES = KeyCodec([(int(Kind.ANY), False, True)])  # null comes first

@@ -26,8 +26,8 @@ from functools import partial
 from operator import attrgetter
 from typing import Any
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.query._ext.values.row_expressions import array_key, float_key, interval_key, same
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.query._ext.values import array_key, float_key, interval_key, same
 from phantomdb.query.values import Interval, JsonNull, Kind, Type, is_uuid
 from phantomdb.query.values.order_bytes import json_bytes
 
@@ -138,7 +138,7 @@ def equated_by(type_: Type) -> Key | None:
     """compared_by() for grouping and joining, where the order does not matter."""
     key = compared_by(type_.for_equality)
     if key is None and type_.kind is Kind.TIMESTAMPTZ:
-        from phantomdb.query._ext.values.timestamps import instant_key
+        from phantomdb.query._ext.values import instant_key
 
         return instant_key
     return _NUMBER_OF_UUID if key is None and type_.kind is Kind.UUID else key

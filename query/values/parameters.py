@@ -11,7 +11,7 @@ from decimal import Decimal
 from enum import Enum
 from typing import Any
 
-from phantomdb.core._ext.codec.objects import classes_of, register_conversion
+from phantomdb.core._ext.codec import classes_of, register_conversion
 from phantomdb.query.errors import DatetimeOutOfRange, StatementTooComplex
 from phantomdb.query.types import type_registry
 from phantomdb.query.values import Interval, is_uuid, uuid_class

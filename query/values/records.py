@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from phantomdb.query._ext.text.containers import record_fields
+from phantomdb.query._ext.text import record_fields
 from phantomdb.query.errors import InvalidTextRepresentation
 
 

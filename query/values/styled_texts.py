@@ -7,7 +7,7 @@ import math
 from typing import NamedTuple
 
 from phantomdb.query import context
-from phantomdb.query._ext.values.timestamps import is_infinite, write_offset, write_time
+from phantomdb.query._ext.values import is_infinite, write_offset, write_time
 from phantomdb.query.errors import DatetimeOutOfRange
 from phantomdb.query.types.styles import Styles
 from phantomdb.query.values import Interval

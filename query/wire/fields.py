@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.wire import field_reader, field_writer
-from phantomdb.query._ext.wire.field_reader import FieldReader
-from phantomdb.query._ext.wire.field_writer import FieldWriter
+from phantomdb.query._ext import wire as field_reader
+from phantomdb.query._ext import wire as field_writer
+from phantomdb.query._ext.wire import FieldReader, FieldWriter
 from phantomdb.query.basic_types.containers import MOST_DIMENSIONS, Array, shown_oid
 from phantomdb.query.support.encodings import decoded, encoded
 from phantomdb.query.values import JSON, TEXT, VOID, Kind, Type, array

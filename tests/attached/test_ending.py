@@ -19,9 +19,9 @@ import phantomdb
 from phantomdb.attached import messages
 from phantomdb.attached.database import AttachedDatabase
 from phantomdb.cluster.transactions.requests import NoAnswer
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.sharding.batches import encode, encode_range
-from phantomdb.core._ext.storage.transactions.open_commits import log_commit
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.sharding import encode, encode_range
+from phantomdb.core._ext.storage.transactions import log_commit
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument
 from phantomdb.core.storage.attachments import end_attachments
 from phantomdb.core.support.system import IS_PORTABLE

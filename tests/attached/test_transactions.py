@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from phantomdb.attached.database import AttachedDatabase
-from phantomdb.core._ext.storage.transactions.transaction import finish_commits
+from phantomdb.core._ext.storage.transactions import finish_commits
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.support import stopping
 from phantomdb.query.catalog.objects import Sequence

@@ -18,7 +18,7 @@ from phantomdb.client.documents import RemoteCollection, RemoteCursor, RemoteDoc
 from phantomdb.client.key_values import RemoteKeyValue, RemoteSnapshot
 from phantomdb.client.sources import Api, Source, method
 from phantomdb.client.streams import RemoteChangeStream, RemoteSubscription
-from phantomdb.core._ext.storage.engine.keyspace import Snapshot
+from phantomdb.core._ext.storage.engine import Snapshot
 from phantomdb.core.storage.transactions import TransactionKeyValue
 from phantomdb.embedded.database import Database, KeyValue
 from phantomdb.embedded.sessions import ProgramSession

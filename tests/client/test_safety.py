@@ -28,7 +28,7 @@ from phantomdb.protocol.link import Link
 from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.query.roles import Role
 from phantomdb.server import keys
-from phantomdb.server._ext.sending import STRANGER_BYTES_MAX, Sender
+from phantomdb.server._ext import STRANGER_BYTES_MAX, Sender
 from phantomdb.server.node import gate, loop, server_state
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.loop import NodeServer

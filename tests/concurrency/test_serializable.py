@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.sstable.frames import poison_freed_frames
+from phantomdb.core._ext.storage.sstable import poison_freed_frames
 from phantomdb.core.errors import RetryableConflict
 from tests.support.storage.serializability import Elements, Transaction, check_history, check_timestamps, find_cycle
 from tests.support.workers import SMALL, and_then, run_together, until

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage import ingest
 from phantomdb.core.storage.limits import MAX_READ_KEYS

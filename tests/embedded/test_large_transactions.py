@@ -10,7 +10,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core._ext.storage.concurrency.runs import set_file_keys
+from phantomdb.core._ext.storage.concurrency import set_file_keys
 from phantomdb.core.errors import RetryableConflict, StorageError
 from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.embedded.database import Database

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.control import FLUSH
+from phantomdb.core._ext.storage.engine import FLUSH
 from phantomdb.core.storage.background import Background
 
 

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.files._ext.csv_records import records_end
+from phantomdb.files._ext import records_end
 from phantomdb.files.formats import csv as csv_files
 from phantomdb.files.formats.batches import batches_of, header_of
 from phantomdb.query.errors import BadFileFormat

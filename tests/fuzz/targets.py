@@ -19,17 +19,18 @@ from uuid import UUID
 import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.embedded.database import Database
-from phantomdb.files._ext import csv_records
-from phantomdb.frontends.graphql._ext import graphql_text
+from phantomdb.files import _ext as csv_records
+from phantomdb.frontends.graphql import _ext as graphql_text
 from phantomdb.frontends.postgres.conversation import PostgresConversation
-from phantomdb.frontends.sql._ext import sql_text
+from phantomdb.frontends.sql import _ext as sql_text
 from phantomdb.protocol import frames as zmtp_frames
-from phantomdb.protocol._ext.zmtp import Frames, framed
+from phantomdb.protocol._ext import Frames, framed
 from phantomdb.protocol.values import codec, packed, unpacked
-from phantomdb.query._ext.text import json_fractions, json_parsing
-from phantomdb.query._ext.wire.field_reader import binary_rows, text_rows
+from phantomdb.query._ext import text as json_fractions
+from phantomdb.query._ext import text as json_parsing
+from phantomdb.query._ext.wire import binary_rows, text_rows
 from phantomdb.query.errors import QueryError
-from phantomdb.query.library._ext.values import hstore_text
+from phantomdb.query.library._ext import values as hstore_text
 from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.values import INT, JSON, NUMERIC, TEXT, array
 from phantomdb.query.wire.fields import reader_of

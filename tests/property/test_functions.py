@@ -21,7 +21,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from phantomdb.query import context
-from phantomdb.query._ext.values.numerics import round_half_away
+from phantomdb.query._ext.values import round_half_away
 from phantomdb.query.arrow import values as arrow_values
 from phantomdb.query.errors import QueryError
 from phantomdb.query.executors.vector import functions

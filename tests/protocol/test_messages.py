@@ -12,17 +12,15 @@ import msgpack
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.support.giving_up import GiveUp
+from phantomdb.core._ext.support import GiveUp
 from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.protocol import frames
-from phantomdb.protocol._ext.messagepack import Codec, Extension
-from phantomdb.protocol._ext.mutex import Mutex
-from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol._ext import Codec, Extension, Frames, Mutex
 from phantomdb.protocol.answers import Rows
 from phantomdb.protocol.values import codec, packed, unpacked
 from phantomdb.query.arrow.results import ReceivedRows
-from phantomdb.server._ext.fast_answers import FastAnswers
+from phantomdb.server._ext import FastAnswers
 
 EDGES = [
     sign * (1 << bits) + offset

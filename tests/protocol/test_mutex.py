@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from phantomdb.protocol._ext.mutex import Mutex
+from phantomdb.protocol._ext import Mutex
 from tests.support.waiting import PATIENCE_S
 
 

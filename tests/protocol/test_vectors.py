@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from phantomdb.protocol import frames
-from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol._ext import Frames
 from phantomdb.protocol.values import packed, unpacked
 from tests.support.server.protocol_vectors import FILE, HANDSHAKE, Varies, answer_to, greeted, line, read, written
 

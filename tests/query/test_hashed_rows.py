@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.basic_types.json import Json
 from phantomdb.query.plans import subquery_values
 from phantomdb.query.plans.hashed_rows import membership

@@ -22,7 +22,7 @@ from typing import TypeVar
 
 from phantomdb.cluster.fragments.answering import fragments_of
 from phantomdb.cluster.searches import answer_search
-from phantomdb.core._ext.storage.sharding.state import TIMESTAMP_RANGE, keep_versions, oldest_snapshot
+from phantomdb.core._ext.storage.sharding import TIMESTAMP_RANGE, keep_versions, oldest_snapshot
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.messages import ends_locking
 from phantomdb.core.storage.sharding.participant import Participant

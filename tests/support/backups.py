@@ -15,7 +15,7 @@ from phantomdb.backups.files import read
 from phantomdb.backups.places import Folder
 from phantomdb.backups.restore import restore
 from phantomdb.backups.writer import Writer
-from phantomdb.core._ext.storage.hashing import crc32c_of
+from phantomdb.core._ext.storage import crc32c_of
 from phantomdb.core.errors import DiskFull
 from phantomdb.core.storage.timestamps import AsOf
 

@@ -2,8 +2,6 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from .scalars cimport Buffer
-
 cdef enum:
     MAX_DOCUMENT_DEPTH = 100         # the deepest nesting of containers
     DOCUMENT_KIND_MASK = 15          # of the first byte; the rest says how wide a container's numbers are

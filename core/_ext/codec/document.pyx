@@ -20,17 +20,8 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from cpython.long cimport PyLong_CheckExact
 from cpython.unicode cimport PyUnicode_DATA, PyUnicode_GET_LENGTH
 
-from .keys cimport Input, input_close, input_open
-from ..support.platform cimport get_u16, get_u32, get_u64, put_u16, put_u32
-from ..support.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
-from .objects cimport (float_text, invalid_document, own_value, registered_to_python, registered_value, scalar_append,
-                       scalar_kind, scalar_to_python, text_utf8)
-from .scalars cimport (BSON_TIMESTAMP_BYTES, Buffer, DECIMAL_NEGATIVE, VALUE_ARRAY, VALUE_BINARY, VALUE_BOOL,
-                       VALUE_BSON_TIMESTAMP, VALUE_BYTES, VALUE_CODE, VALUE_DECIMAL, VALUE_INT, VALUE_JSON,
-                       VALUE_MAX_KEY, VALUE_MIN_KEY, VALUE_NULL, VALUE_REGEX, VALUE_TEXT, VALUE_TIMESTAMP,
-                       VALUE_TIMESTAMPTZ, VALUE_UUID, buffer_append, buffer_byte, buffer_free, buffer_init,
-                       buffer_reserve, digits_append, fits_32, float_get, int_append, int_get, int_put, is_scalar,
-                       is_utf8, moment_text, number_parse, number_text)
+from phantomdb.core._ext.support cimport (CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail, get_u16, get_u32, get_u64,
+                                          put_u16, put_u32, raise_status)
 
 cdef object _datetime = _datetime_class
 

@@ -2,8 +2,6 @@
 from libc.stdint cimport uint8_t, uint32_t
 from libc.stddef cimport size_t
 
-from .scalars cimport Buffer
-
 cdef enum:
     KEY_NULL_FIRST = 0x00            # the byte of a NULL; the first byte of every value lies between these two
     KEY_NULL_LAST = 0xFF

@@ -25,20 +25,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memchr, memcmp
 
-from .keys cimport Input, input_close, input_open
-from ..support.platform cimport get_u64, put_u64
-from ..support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail
-from .document cimport (Container, MAX_DOCUMENT_DEPTH, container_finish, container_open, container_piece, piece_end)
-from .key_values cimport (NUMBER_MINUS_INFINITY, NUMBER_NAN, KeyReader, key_damaged, key_invert, next_byte,
-                          put_any_number, put_decimal, put_fixed, put_float, put_guarded_text, put_int, put_text,
-                          read_any_number, read_decimal, read_fixed, read_float, read_guarded_text, read_int, read_text)
-from .record cimport FIELD_NULL, FIELD_VALUE, value_append, value_to_python
-from .scalars cimport (BSON_TIMESTAMP_BYTES, Buffer, DAY_MICROSECONDS, OBJECT_ID_BYTES, Span, UUID_BYTES, VALUE_ANY,
-                       VALUE_ARRAY, VALUE_BINARY, VALUE_BOOL, VALUE_BSON_TIMESTAMP, VALUE_BYTES, VALUE_CODE, VALUE_DATE,
-                       VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_INTERVAL, VALUE_JSON, VALUE_MAX_KEY, VALUE_MIN_KEY,
-                       VALUE_NULL, VALUE_OBJECT_ID, VALUE_REGEX, VALUE_TEXT, VALUE_TIME, VALUE_TIMESTAMP,
-                       VALUE_TIMESTAMPTZ, VALUE_UUID, buffer_append, buffer_byte, buffer_free, buffer_init, fits_32,
-                       float_append, float_get, int_append, int_get, is_scalar, span_append, span_get)
+from phantomdb.core._ext.support cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail, get_u64, put_u64
 
 cdef extern from *:
     bint add_overflows "__builtin_add_overflow"(int64_t a, int64_t b, int64_t *sum) noexcept nogil

@@ -2,7 +2,6 @@
 from libc.stdint cimport int64_t, uint8_t
 from libc.stddef cimport size_t
 
-from .scalars cimport Buffer
 
 # First bytes; on disk.
 cdef enum:

@@ -4,13 +4,7 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp, memcpy, memset
 
-from ..support.platform cimport get_u64, put_u64
-from ..support.status cimport CORRUPTION, NO_OFFSET, fail
-from .objects cimport float_parse, float_text
-from .scalars cimport (Buffer, DECIMAL_INFINITY, DECIMAL_MINUS_INFINITY, DECIMAL_NAN, DECIMAL_NEGATIVE,
-                       DECIMAL_POSITIVE, Number, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, buffer_append, buffer_byte,
-                       buffer_free, buffer_init, buffer_reserve, digits_append, float_append, float_get, int_append,
-                       int_get, leading_zeros, number_append, number_get, number_parse, number_text)
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, fail, get_u64, put_u64
 
 cdef extern from *:
     uint64_t swap_bytes "__builtin_bswap64"(uint64_t value) noexcept nogil

@@ -1,7 +1,7 @@
 """A user's keys and values as arguments: `bytes` or anything with the buffer protocol."""
 from libc.stdint cimport uint8_t, uint64_t
 
-from ..support.status cimport NO_OFFSET, TOO_LARGE, fail, raise_status
+from phantomdb.core._ext.support cimport NO_OFFSET, TOO_LARGE, fail, raise_status
 
 
 cdef int key_too_long() except -1:

@@ -6,8 +6,7 @@ has only its Decimal: it has too many digits, an exponent above 0, is a negative
 cimport cython
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
-from ..support.status cimport checked
-from .scalars cimport DECIMAL_SCALE_BIAS, int_get
+from phantomdb.core._ext.support cimport checked
 
 import decimal
 

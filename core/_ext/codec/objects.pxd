@@ -1,7 +1,6 @@
 # Python objects to scalar bytes and back: the only place where rows meet Python's types.
 from libc.stddef cimport size_t
 
-from .scalars cimport Buffer
 
 # Appends a value of the kind, BOOL .. UUID. TypeError: of another type; OverflowError: out of range.
 cdef int scalar_append(int kind, object value, Buffer *out) except -1

@@ -14,20 +14,13 @@ from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport strlen
 
-from ..support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail, raise_status
-from .numeric cimport Numeric, stored_numeric
-from .scalars cimport (Buffer, Civil, DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, MIN_SPAN_MICROSECONDS, Span, UUID_BYTES,
-                        VALUE_BOOL, VALUE_BYTES, VALUE_CODE, VALUE_DATE, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT,
-                        VALUE_INTERVAL, VALUE_NULL, VALUE_OBJECT_ID, VALUE_TEXT, VALUE_TIME, VALUE_TIMESTAMP,
-                        VALUE_TIMESTAMPTZ, VALUE_UUID, buffer_append, buffer_free, buffer_init, civil_from_days,
-                        days_from_civil, fits_32, float_append, float_get, int_append, int_get, moment_get,
-                        number_parse, number_text, span_append, span_get)
+from phantomdb.core._ext.support cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail, raise_status
 
 import datetime as _datetimes
 import decimal as _decimal
 import sys as _sys
 
-from ..support.giving_up import WrongType
+from phantomdb.core._ext.support import WrongType
 
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL

@@ -2,10 +2,7 @@
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .keys cimport Input
-from ..support.platform cimport get_u16, get_u32
-from ..support.status cimport CORRUPTION, NO_OFFSET, fail
-from .scalars cimport Buffer
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, fail, get_u16, get_u32
 
 cdef enum FieldState:                # of a field of a record or key
     FIELD_NULL = 0

@@ -14,14 +14,8 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 
-from ..support.giving_up import WrongType
-from .keys cimport Input, input_close, input_open
-from ..support.platform cimport put_u16, put_u32
-from ..support.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
-from .document cimport document_append, document_to_python
-from .objects cimport json_null, scalar_append, scalar_to_python
-from .scalars cimport (Buffer, VALUE_ANY, VALUE_ARRAY, VALUE_BOOL, VALUE_INT, VALUE_UUID, buffer_free, buffer_init,
-                       buffer_reserve, int_append)
+from phantomdb.core._ext.support import WrongType
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail, put_u16, put_u32, raise_status
 
 cdef enum:
     RECORD_STACK_BYTES = 1024

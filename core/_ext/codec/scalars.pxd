@@ -5,8 +5,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free
 from libc.string cimport memcpy
 
-from ..support.platform cimport get_u16, get_u32, get_u64, put_u64
-from ..support.status cimport CORRUPTION, NO_OFFSET, fail
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, fail, get_u16, get_u32, get_u64, put_u64
 
 # query/values Kind; on disk
 cdef enum ValueKind:

@@ -25,9 +25,8 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport malloc, realloc
 from libc.string cimport memcpy, memmove, strlen
 
-from ..support.budget cimport budget_admits
-from ..support.platform cimport get_u64, put_u32, put_u64
-from ..support.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, fail
+from phantomdb.core._ext.support cimport (CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, budget_admits, fail, get_u64,
+                                          put_u32, put_u64)
 
 cdef enum:
     SMALL_DIGITS = 18                # always fit 64 bits

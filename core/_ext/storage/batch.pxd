@@ -8,7 +8,7 @@ from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from ..support.platform cimport get_u16, put_u16
+from phantomdb.core._ext.support cimport get_u16, put_u16
 
 cdef struct Operation:               # borrowed from the payload
     int kind

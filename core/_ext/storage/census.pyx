@@ -5,7 +5,7 @@ negative one a double free.
 """
 from libc.stdint cimport int64_t, uint64_t
 
-from ..support.platform cimport add_u64, load_u64
+from phantomdb.core._ext.support cimport add_u64, load_u64
 
 cdef uint64_t _counts[KIND_COUNT]
 

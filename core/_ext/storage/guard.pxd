@@ -9,7 +9,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..support.platform cimport add_u32, mutex_t, relaxed_u32, sub_u32, thread_stripe
+from phantomdb.core._ext.support cimport add_u32, mutex_t, relaxed_u32, sub_u32, thread_stripe
 
 cdef enum:
     GUARD_STRIPES = 16

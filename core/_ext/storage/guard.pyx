@@ -32,8 +32,9 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memset
 
-from ..support.platform cimport (add_u64, full_fence, load_ptr, load_u32, load_u64, monotonic_ns, mutex_destroy,
-                                 mutex_init, mutex_lock, mutex_unlock, relaxed_u32, set_relaxed_u32, sleep_us, swap_ptr)
+from phantomdb.core._ext.support cimport (add_u64, full_fence, load_ptr, load_u32, load_u64, monotonic_ns,
+                                          mutex_destroy, mutex_init, mutex_lock, mutex_unlock, relaxed_u32,
+                                          set_relaxed_u32, sleep_us, swap_ptr)
 
 cdef extern from "stdlib.h" nogil:
     int posix_memalign(void **out, size_t alignment, size_t size) noexcept

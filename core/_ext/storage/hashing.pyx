@@ -7,7 +7,7 @@ The hash prefix of a key is the top 16 bits; tables and memtables use the others
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..support.platform cimport crc32c_hardware, crc32c_in_hardware, get_u64
+from phantomdb.core._ext.support cimport crc32c_hardware, crc32c_in_hardware, get_u64
 
 cdef uint32_t _crc_table[256]
 cdef int _hardware = crc32c_in_hardware()

@@ -2,7 +2,7 @@
 from libc.stddef cimport size_t
 from posix.mman cimport MAP_ANONYMOUS, MAP_FAILED, MAP_PRIVATE, PROT_READ, PROT_WRITE, mmap, munmap
 
-from ..support.platform cimport HUGE_PAGE_BYTES
+from phantomdb.core._ext.support cimport HUGE_PAGE_BYTES
 
 
 # Maps 2 MiB aligned to 2 MiB, or gives NULL. It maps twice as much and keeps the highest aligned part, which mostly

@@ -3,7 +3,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport malloc, realloc
 from libc.string cimport memcmp, memcpy
 
-from ..support.status cimport NO_MEMORY, NO_OFFSET, fail
+from phantomdb.core._ext.support cimport NO_MEMORY, NO_OFFSET, fail
 
 cdef struct OwnedBytes:
     char *data                       # NULL until the first owned_set

@@ -6,7 +6,7 @@
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..support.platform cimport commit_clock, load_u64, monotonic_ns
+from phantomdb.core._ext.support cimport commit_clock, load_u64, monotonic_ns
 
 cdef enum:
     HASH_SLOT_COUNT = 32

@@ -6,12 +6,8 @@ is slow to read, so it is read only when the coarse clock has moved, which most 
 """
 from libc.stdint cimport uint64_t
 
-from .platform cimport coarse_unix_ms
-
 from decimal import Decimal
 from time import thread_time_ns
-
-from .giving_up import WouldBlock
 
 cdef extern from *:
     """

@@ -9,7 +9,7 @@ A lock on a row is kept in the engine, where every commit meets it (_ext/storage
 meets one waits here, for the end of the transaction that holds it.
 """
 
-from phantomdb.core._ext.storage.transactions.lock_owners import LOCK_TIMEOUT_S, Owner
+from phantomdb.core._ext.storage.transactions import LOCK_TIMEOUT_S, Owner
 from phantomdb.core.storage.locks.modes import Mode, RowMode, Target
 from phantomdb.core.storage.locks.table import Locks, LockTable
 

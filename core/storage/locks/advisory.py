@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable
 from typing import Protocol
 
-from phantomdb.core._ext.storage.transactions.lock_owners import Owner
+from phantomdb.core._ext.storage.transactions import Owner
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.locks.modes import Mode, Target
 from phantomdb.core.storage.locks.table import Locks

@@ -21,8 +21,13 @@ from importlib import import_module
 from types import ModuleType
 from typing import NamedTuple
 
-from phantomdb.core._ext.storage.transactions.lock_owners import LOCK_TIMEOUT_S, HolderFields, Owner
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import (
+    LOCK_TIMEOUT_S,
+    HolderFields,
+    Owner,
+    TransactionCore,
+    TransactionKeySpace,
+)
 from phantomdb.core.errors import RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, RowMode, Target
 from phantomdb.core.storage.locks.table import Watchable, is_timeout, serials
@@ -253,7 +258,7 @@ class LockHolder(HolderFields):
 
     def unvalidated(self, limit: int = TURN_KEYS) -> list[bytes]:
         """The first internal keys that the running statement has written; none if its writes have spilled."""
-        from phantomdb.core._ext.storage.transactions.unvalidated import unvalidated_keys  # only needed after a wait
+        from phantomdb.core._ext.storage.transactions import unvalidated_keys  # only needed after a wait
 
         return unvalidated_keys(self.core, limit)
 
@@ -523,4 +528,4 @@ def _intents_side(core: TransactionCore) -> ModuleType:
 @cache
 def _engine_side() -> ModuleType:
     """Imports the engine's row locks. A program that locks no row and sets no savepoint never loads the module."""
-    return import_module("phantomdb.core._ext.storage.transactions.row_locks")
+    return import_module("phantomdb.core._ext.storage.transactions")

@@ -32,9 +32,8 @@ from contextlib import suppress
 from math import inf
 from typing import NamedTuple, Protocol, TypeVar
 
-from phantomdb.core._ext.storage.transactions.lock_owners import Owner
-from phantomdb.core._ext.support.giving_up import WouldBlock
-from phantomdb.core._ext.support.work_limit import is_inline
+from phantomdb.core._ext.storage.transactions import Owner
+from phantomdb.core._ext.support import WouldBlock, is_inline
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, Target, described
 from phantomdb.core.support.stopping import check, running_work, thread, waiting

@@ -13,7 +13,7 @@ from phantomdb.core.support import machine
 from phantomdb.core.support.declarations import Declared, choice, flag, folder, number, thing, unnamed
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.disk.files import FileSystem
+    from phantomdb.core._ext.storage.disk import FileSystem
     from phantomdb.core.storage.filesystems import FileSystemLike
 
 Durability = Literal["commit", "interval", "none"]

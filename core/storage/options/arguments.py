@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import TypedDict
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core._ext.storage.disk import FileSystem
 from phantomdb.core.storage.filesystems import FileSystemLike
 from phantomdb.core.storage.options import Compression, Durability
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.storage.backlog import copy_with_backlog
 from phantomdb.core.storage.building import new_store
@@ -16,7 +16,7 @@ from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.sharding.rules import TABLES
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.disk.files import FileSystem
+    from phantomdb.core._ext.storage.disk import FileSystem
     from phantomdb.core.storage.store import Store
 
 # The keyspaces that mean nothing outside their cluster: docs/internals/formats-sharding.md.

@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import closing
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.storage.engine.feed import FeedCursor
-from phantomdb.core._ext.storage.sharding.own_data import logged_changes
+from phantomdb.core._ext.storage.engine import FeedCursor
+from phantomdb.core._ext.storage.sharding import logged_changes
 from phantomdb.core.errors import CorruptionError, FeedLost, StorageError
 from phantomdb.core.storage.sharding.messages import Write
 from phantomdb.core.storage.sharding.moved_rows import without_moved_rows

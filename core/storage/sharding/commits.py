@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from phantomdb.core._ext.storage.sharding.batches import (
+from phantomdb.core._ext.storage.sharding import (
+    Rule,
     SortedWrites,
     decode,
+    divide,
     encode,
     encode_range,
     reads_of,
@@ -16,8 +18,7 @@ from phantomdb.core._ext.storage.sharding.batches import (
     unvalidated_keys_of,
     writes_of,
 )
-from phantomdb.core._ext.storage.sharding.placement import Rule, divide
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.core.errors import LimitExceeded, RetryableConflict
 from phantomdb.core.storage.sharding import moves
 from phantomdb.core.storage.sharding.messages import (

@@ -15,9 +15,8 @@ from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
-from phantomdb.core._ext.storage.sharding.batches import encode, encode_range
-from phantomdb.core._ext.storage.sharding.placement import Rule, divide
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
+from phantomdb.core._ext.storage.sharding import Rule, divide, encode, encode_range
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.sharding import moves, rules
 from phantomdb.core.storage.sharding.changes import Changes

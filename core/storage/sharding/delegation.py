@@ -14,8 +14,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.sharding.batches import SortedWrites, reads_of
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.sharding import SortedWrites, reads_of
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.core.storage.sharding import moves
 from phantomdb.core.storage.sharding.commits import Coordinated
 from phantomdb.core.storage.sharding.messages import IS_SORTED

@@ -22,9 +22,8 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
-from phantomdb.core._ext.storage.sharding.batches import encode_range
-from phantomdb.core._ext.storage.sharding.state import rules_state
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
+from phantomdb.core._ext.storage.sharding import encode_range, rules_state
 from phantomdb.core.errors import DatabaseClosed, FeedLost, SnapshotTooOld
 from phantomdb.core.storage.sharding.changes import UNMOVED_ROWS, Changes, Commit, Page, size_of, too_large
 from phantomdb.core.storage.sharding.messages import Read, Write, encode_request
@@ -36,7 +35,7 @@ from phantomdb.core.storage.sharding.rules import TABLES
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator
 
-    from phantomdb.core._ext.storage.engine.feed import FeedCursor
+    from phantomdb.core._ext.storage.engine import FeedCursor
     from phantomdb.core.storage.sharding.routing import Routing
     from phantomdb.core.storage.store import Store
 

@@ -19,9 +19,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Literal, TypeVar
 
-from phantomdb.core._ext.storage.sharding.batches import decode, encode
-from phantomdb.core._ext.storage.sharding.local_reads import take_hash_slots_read
-from phantomdb.core._ext.storage.sharding.placement import divide
+from phantomdb.core._ext.storage.sharding import decode, divide, encode, take_hash_slots_read
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding import moves
 from phantomdb.core.storage.sharding.messages import (

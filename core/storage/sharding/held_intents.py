@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from phantomdb.core._ext.storage.sharding.leading import Checks, Holding
+from phantomdb.core._ext.storage.sharding import Checks, Holding
 from phantomdb.core.storage.sharding.router import Return, Step
 
 

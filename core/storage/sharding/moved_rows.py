@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core.storage.sharding.rules import ID_BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+    from phantomdb.core._ext.storage.engine import KeySpace
     from phantomdb.core.storage.sharding.messages import Write
 
 Pairs = Iterator[tuple[bytes, bytes]]

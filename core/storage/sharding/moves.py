@@ -11,13 +11,13 @@ import os
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.storage.sharding.rules import ID_BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.transactions import TransactionCore
 
 PREFIX: Final = 0x6D  # b"m"
 TOKEN_BYTES: Final = 8

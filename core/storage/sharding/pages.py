@@ -8,7 +8,7 @@ from functools import partial
 
 from msgspec import Struct
 
-from phantomdb.core._ext.storage.sharding.batches import decode, encode, encode_range
+from phantomdb.core._ext.storage.sharding import decode, encode, encode_range
 from phantomdb.core.storage.sharding.messages import Read, decode_page, encode_page, encode_request
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, Router, again
 from phantomdb.core.support import traffic

@@ -16,11 +16,17 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.sharding.batches import decode, encode, encode_range, spans
-from phantomdb.core._ext.storage.sharding.leading import Checks, Holding, LeadingEngine
-from phantomdb.core._ext.storage.sharding.local_statements import CommitAppender
+from phantomdb.core._ext.storage.engine import Engine, KeySpace
+from phantomdb.core._ext.storage.sharding import (
+    Checks,
+    CommitAppender,
+    Holding,
+    LeadingEngine,
+    decode,
+    encode,
+    encode_range,
+    spans,
+)
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict
 from phantomdb.core.storage.sharding import rules, splits
 from phantomdb.core.storage.sharding.changes import UNMOVED_ROWS, Changes
@@ -55,7 +61,7 @@ from phantomdb.core.storage.sharding.router import (
 from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.sharding.placer import SmallCommit
+    from phantomdb.core._ext.storage.sharding import SmallCommit
     from phantomdb.core.storage.store import Store
 
 Search = Callable[[Engine, int, int, bytes], bytes]  # (engine, hash slots, snapshot, request) -> answer

@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.storage.sharding.batches import SortedWrites, decode, encode, encode_range
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.sharding import SortedWrites, decode, encode, encode_range
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.storage.sharding.commits import Division
 from phantomdb.core.storage.sharding.messages import Read, encode_request, join
 from phantomdb.core.storage.sharding.pages import groups_of, read
@@ -15,8 +15,8 @@ from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
 from phantomdb.core.storage.sharding.rules import ID_BYTES, TABLES
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.sharding.routing import Routing
 
 OWN_BYTES = 1 << 20  # of a transaction's writes to the ranges, as in a memtable; more are not sent with each request

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.sharding.batches import encode_locks, encode_range, select
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.sharding import encode_locks, encode_range, select
 from phantomdb.core.errors import NotLeader, RetryableConflict
 from phantomdb.core.storage.sharding.messages import decode_part
 from phantomdb.core.storage.sharding.router import ROOT, Delegated, LedGroup, Return, Router, Step, WorkByGroup
@@ -15,8 +15,8 @@ from phantomdb.core.storage.sharding.rules import TABLES
 from phantomdb.core.storage.term import LOST
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
-    from phantomdb.core._ext.storage.sharding.placer import SmallStatement
+    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.sharding import SmallStatement
     from phantomdb.core.storage.term import Term
 
 

@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
 from msgspec import Struct
 
-from phantomdb.core._ext.storage.sharding.state import STATUSES
-from phantomdb.core._ext.support.status import register_exception
+from phantomdb.core._ext.storage.sharding import STATUSES
+from phantomdb.core._ext.support import register_exception
 from phantomdb.core.errors import CorruptionError, DatabaseClosed, NotLeader, RetryableConflict, StorageError
 from phantomdb.core.storage.sharding.messages import Part, decode_part
 from phantomdb.core.support import traffic
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
-    from phantomdb.core._ext.storage.sharding.leading import Checks
+    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.sharding import Checks
 
 T = TypeVar("T")
 ROOT: Final = -1  # beside the groups, each of which has the number of its first hash slot

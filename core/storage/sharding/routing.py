@@ -13,20 +13,23 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.sharding.batches import (
+from phantomdb.core._ext.storage.sharding import (
+    LocalReads,
+    LocalStatements,
+    Placer,
+    SmallStatement,
     begin_locking,
     decode,
     encode,
     encode_locks,
     encode_range,
+    leads,
     loaded,
     marks_here,
+    note_conflict,
+    set_routing,
 )
-from phantomdb.core._ext.storage.sharding.local_reads import LocalReads
-from phantomdb.core._ext.storage.sharding.local_statements import LocalStatements
-from phantomdb.core._ext.storage.sharding.placer import Placer, SmallStatement
-from phantomdb.core._ext.storage.sharding.state import leads, note_conflict, set_routing
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.core.errors import GroupUnavailable, RetryableConflict
 from phantomdb.core.storage.locks.modes import Mode, definition_of
 from phantomdb.core.storage.sharding.commits import Coordinated, Division, blind_work

@@ -13,11 +13,9 @@ import time
 from collections.abc import Iterable
 from typing import Final
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.sharding.placement import Rule
-from phantomdb.core._ext.storage.sharding.state import may_be_ruled, newest_snapshot, rules_state, set_rules
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.engine import Engine, KeySpace
+from phantomdb.core._ext.storage.sharding import Rule, may_be_ruled, newest_snapshot, rules_state, set_rules
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, HASH_SLOT_COUNT, WouldBlock
 from phantomdb.core.support.stopping import thread

@@ -17,8 +17,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.sharding.batches import decode, encode
-from phantomdb.core._ext.storage.sharding.leading import LeadingEngine
+from phantomdb.core._ext.storage.sharding import LeadingEngine, decode, encode
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.storage.checkpoint import checkpoint
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT

@@ -9,8 +9,7 @@ from phantomdb.frontends.document.sorting import path_values
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin import JSON_NULL
-from phantomdb.query._ext.rows.documents.rows import ROWS
-from phantomdb.query._ext.rows.documents.scan import DocumentScan
+from phantomdb.query._ext.rows.documents import ROWS, DocumentScan
 from phantomdb.query.indexes.layout import IndexLayout as EntryLayout
 
 

@@ -18,13 +18,13 @@ from phantomdb.frontends.document.storage.sizes import check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable, document_table
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin import Bounded, OrderedKeys, Role
-from phantomdb.query._ext.rows.documents.rows import DOCUMENTS, ROWS
-from phantomdb.query._ext.rows.row_reader import STALE
+from phantomdb.query._ext.rows import STALE
+from phantomdb.query._ext.rows.documents import DOCUMENTS, ROWS
 from phantomdb.query.prepared.collections import DirectCollection
 from phantomdb.query.tables.collections import with_old_times
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.plugin import Catalog, Session, Table
 
 T = TypeVar("T")

@@ -20,11 +20,11 @@ from phantomdb.frontends.document.storage.names import create, find, table_in
 from phantomdb.frontends.document.storage.opening import documents_of, documents_to_change
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin import PhantomError, Role
-from phantomdb.query._ext.rows.documents.rows import DOCUMENTS
-from phantomdb.query._ext.rows.row_reader import STALE
+from phantomdb.query._ext.rows import STALE
+from phantomdb.query._ext.rows.documents import DOCUMENTS
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.frontends.document.arguments import Transaction
     from phantomdb.plugin import Catalog, RowTransaction, Session, Table

@@ -31,7 +31,7 @@ from phantomdb.frontends.document.expressions.base import (
 from phantomdb.frontends.document.filters.conjuncts import is_regex, option_flags
 from phantomdb.frontends.document.operands import compile_pattern, truncated
 from phantomdb.frontends.document.values import MISSING, Document
-from phantomdb.query._ext.values.kernels.texts import trim
+from phantomdb.query._ext.values.kernels import trim
 from phantomdb.query.functions.text.expressions import Expression as RegularExpression
 from phantomdb.query.functions.text.expressions import TimeLimit
 

@@ -39,7 +39,7 @@ from phantomdb.frontends.document.operands import compile_pattern, truncated, ty
 from phantomdb.frontends.document.values import SCALARS, Document, Regex
 from phantomdb.plugin import check_call
 from phantomdb.query import context
-from phantomdb.query._ext.rows.documents.matcher import Matcher
+from phantomdb.query._ext.rows.documents import Matcher
 
 Tree = tuple[Any, ...]
 Path = tuple[str, ...]

@@ -14,7 +14,7 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import FailedToParse, TypeMismatch, of_some_depth
 from phantomdb.frontends.document.operands import TYPE_NUMBERS, compile_pattern, type_mask, whole
 from phantomdb.frontends.document.values import Document, order_key
-from phantomdb.query._ext.values.document_order import compare
+from phantomdb.query._ext.values import compare
 from phantomdb.query.functions.text.expressions import Expression as RegularExpression
 
 Test = Callable[[object], bool]

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
@@ -36,7 +36,7 @@ from phantomdb.query.indexes.layout import IndexLayout as EntryLayout
 from phantomdb.query.planning.comparisons import Comparison, candidates_of
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.frontends.document.arguments import Hint, IndexKeys
     from phantomdb.query.planning.comparisons import Candidate
 

@@ -41,7 +41,7 @@ from phantomdb.frontends.document.planning.values import (
 from phantomdb.frontends.document.sorting import direction
 from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.plugin import BIGINT, BOOL, BYTES, DOUBLE, Builder, QueryError, array, plan
-from phantomdb.query._ext.values.field_path import EXACT
+from phantomdb.query._ext.values import EXACT
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.stages.base import Pipeline

@@ -25,7 +25,7 @@ from phantomdb.frontends.document.datetimes import as_kind, last_of
 from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.frontends.document.values import ObjectId, is_long
 from phantomdb.plugin import BIGINT, BOOL, DOUBLE, TEXT, TIMESTAMP, TIMESTAMPTZ, Kind, Type, plan
-from phantomdb.query._ext.values.field_path import EXACT, LONG, NUMBER
+from phantomdb.query._ext.values import EXACT, LONG, NUMBER
 
 if TYPE_CHECKING:
     from phantomdb.plugin import Builder, KnownFields, Table

@@ -12,7 +12,7 @@ from phantomdb.frontends.document.search.arguments import members, object_of, on
 from phantomdb.frontends.document.search.indexes import DISTANCES
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin import IndexDefinition, Table
-from phantomdb.query.library._ext.search.vector_values import MAX_DIMENSIONS
+from phantomdb.query.library._ext.search import MAX_DIMENSIONS
 from phantomdb.query.library.indexes.text.analyzers import LUCENE_ANALYZERS
 from phantomdb.query.library.indexes.text.documents import TextField, TextMapping
 

@@ -16,9 +16,7 @@ from phantomdb.frontends.document.stages.accumulators import Accumulator, compil
 from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, stage
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
 from phantomdb.plugin import spooled
-from phantomdb.query._ext.rows.spilling.holding import size_of
-from phantomdb.query._ext.rows.spilling.keyed import KeyCounts, KeyedSpool
-from phantomdb.query._ext.rows.spilling.sorter import Sorter
+from phantomdb.query._ext.rows.spilling import KeyCounts, KeyedSpool, Sorter, size_of
 
 GROUP_BYTES = 400  # estimate for a group, and for each of its accumulators
 FREE_BYTES = 1 << 20  # that the groups may take however little the account has left

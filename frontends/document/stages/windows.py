@@ -29,7 +29,7 @@ from phantomdb.frontends.document.stages.accumulators import ACCUMULATORS, compi
 from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, stage
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
 from phantomdb.plugin import spooled
-from phantomdb.query._ext.rows.spilling.sorter import Sorter
+from phantomdb.query._ext.rows.spilling import Sorter
 
 UNBOUNDED, CURRENT = "unbounded", "current"
 _UNIT_MS = {

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from bson import ObjectId
 from msgspec import Struct
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, ConstraintFailure, DuplicateKey, ShardKeyNotFound
 from phantomdb.frontends.document.expressions.base import CHECK
@@ -41,21 +41,19 @@ from phantomdb.plugin import (
     UniqueViolation,
     utc_now,
 )
-from phantomdb.query._ext.rows import index_search
-from phantomdb.query._ext.rows.documents.matcher import Matcher
-from phantomdb.query._ext.rows.documents.rows import COUNT, ROWS
-from phantomdb.query._ext.rows.documents.scan import DocumentScan
-from phantomdb.query._ext.rows.writing.row_changes import require_unchanged
+from phantomdb.query._ext import rows as index_search
+from phantomdb.query._ext.rows.documents import COUNT, ROWS, DocumentScan, Matcher
+from phantomdb.query._ext.rows.writing import require_unchanged
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.indexes.keys import Row
 from phantomdb.query.tables.capped import CappedLog
 from phantomdb.query.tables.collections import SHARD_KEY, with_old_times
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.frontends.document.arguments import Hint
     from phantomdb.plugin import EntryReader, Index, QueryEngine
-    from phantomdb.query._ext.rows.writing.document_writer import DocumentWriter
+    from phantomdb.query._ext.rows.writing import DocumentWriter
     from phantomdb.query.library.indexes.text.phrases import PhraseSearch
 
 FIRST_BATCH = 20  # documents read at once: few at first, then more

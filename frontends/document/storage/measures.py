@@ -19,7 +19,7 @@ from phantomdb.frontends.document.storage.opening import documents_of
 from phantomdb.frontends.document.storage.sizes import bson_size
 from phantomdb.frontends.document.storage.tables import document_table
 from phantomdb.plugin import IndexState, denied
-from phantomdb.query._ext.rows.large_values import stored_size
+from phantomdb.query._ext.rows import stored_size
 from phantomdb.query.engine.counts import counted
 from phantomdb.query.tables.capped import CappedLog
 

@@ -19,7 +19,7 @@ from phantomdb.frontends.document.watching import now
 from phantomdb.frontends.document.wire.messages import MESSAGE, sendable
 from phantomdb.frontends.document.wire.profile import profiles_of
 from phantomdb.plugin import Bounded
-from phantomdb.query._ext.rows.row_reader import STALE
+from phantomdb.query._ext.rows import STALE
 from phantomdb.query.prepared.fallbacks import FALLBACK_ERRORS
 
 if TYPE_CHECKING:

@@ -11,8 +11,6 @@ in their constants. A shape is a document, too: a line number in it identifies t
 from cpython.unicode cimport PyUnicode_DecodeUTF8
 from libc.string cimport memchr
 
-from .buffers cimport Buffer
-
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL
 

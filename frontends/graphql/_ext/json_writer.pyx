@@ -17,8 +17,6 @@ from libc.math cimport isfinite, llround
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.string cimport strlen
 
-from .buffers cimport Buffer
-
 cdef extern from "Python.h":
     char *PyOS_double_to_string(double value, char format, int precision, int flags, int *kind) except NULL
     bint PyUnicode_IS_ASCII(object text)

@@ -29,10 +29,8 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.plugin import BIGINT, BOOL, FeatureNotSupported, FieldMismatch, Kind, Type, plan
-
-from .._ext import json_writer
-from .._ext.json_writer import (
+from phantomdb.frontends.graphql import _ext as json_writer
+from phantomdb.frontends.graphql._ext import (
     ConstantShape,
     ConvertedShape,
     JsonShape,
@@ -40,6 +38,8 @@ from .._ext.json_writer import (
     ObjectShape,
     ValueShape,
 )
+from phantomdb.plugin import BIGINT, BOOL, FeatureNotSupported, FieldMismatch, Kind, Type, plan
+
 from ..library import scalar_type
 from ..planning.calls import Origin
 from ..planning.compiler import (

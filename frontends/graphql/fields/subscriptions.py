@@ -32,10 +32,8 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.plugin import BIGINT, HIDDEN, JSON, FeatureNotSupported, LiveUpdate, Table, plan
-
-from .._ext import json_writer
-from .._ext.json_writer import (
+from phantomdb.frontends.graphql import _ext as json_writer
+from phantomdb.frontends.graphql._ext import (
     ConstantShape,
     ConvertedShape,
     JsonShape,
@@ -43,6 +41,8 @@ from .._ext.json_writer import (
     ObjectShape,
     ValueShape,
 )
+from phantomdb.plugin import BIGINT, HIDDEN, JSON, FeatureNotSupported, LiveUpdate, Table, plan
+
 from ..limits import TOO_MANY_ROWS
 from ..planning.calls import Origin
 from ..planning.compiler import (

@@ -8,7 +8,8 @@ from typing import cast
 
 from graphql import FieldNode, GraphQLNullableType, GraphQLObjectType, GraphQLUnionType
 
-from .._ext.json_writer import ChoiceShape
+from phantomdb.frontends.graphql._ext import ChoiceShape
+
 from ..planning.compiler import Compiler, Run
 from ..schema.base import SchemaBase
 from .types import Named, Output, PythonType, mismatch

@@ -48,6 +48,8 @@ from graphql import (
 )
 from msgspec import Struct
 
+from phantomdb.frontends.graphql import _ext as json_writer
+from phantomdb.frontends.graphql._ext import ConvertedShape, JsonShape, ListShape, ValueShape
 from phantomdb.plugin import (
     BIGINT,
     BOOL,
@@ -78,8 +80,6 @@ from phantomdb.plugin import (
     read_fraction,
 )
 
-from .._ext import json_writer
-from .._ext.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
 from ..errors import OTHER_TYPE
 from ..library import scalar_type
 

@@ -12,9 +12,7 @@ from libc.string cimport memcpy
 
 from functools import partial
 
-from phantomdb.query._ext.wire.fields cimport grown, load, store
-
-from .fast_queries cimport FastQueries, Request
+from phantomdb.query._ext.wire cimport grown, load, store
 
 cdef enum:
     # PostgreSQL's own limits: of the messages that carry a statement or values, and of all others.

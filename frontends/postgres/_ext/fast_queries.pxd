@@ -1,10 +1,9 @@
 # Known statements; see fast_queries.pyx.
 cimport cython
 
-from phantomdb.query._ext.result.fields cimport ResultFields
-from phantomdb.frontends.sql._ext.shapes cimport Shape
-from phantomdb.query._ext.wire.field_reader cimport ValueReader
-from phantomdb.query._ext.wire.field_writer cimport RowWriter
+from phantomdb.query._ext.result cimport ResultFields
+from phantomdb.frontends.sql._ext cimport Shape
+from phantomdb.query._ext.wire cimport RowWriter, ValueReader
 
 cdef struct Span:
     const char *data

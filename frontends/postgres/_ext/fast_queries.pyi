@@ -4,10 +4,9 @@ from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
 
 from phantomdb.frontends.postgres.portals import Portal
-from phantomdb.frontends.sql._ext.shapes import Shape
+from phantomdb.frontends.sql._ext import Shape
 from phantomdb.frontends.sql.statements import Statements
-from phantomdb.query._ext.wire.field_reader import ValueReader
-from phantomdb.query._ext.wire.field_writer import RowWriter
+from phantomdb.query._ext.wire import RowWriter, ValueReader
 from phantomdb.query.result import Result
 from phantomdb.query.sessions.session import Session
 

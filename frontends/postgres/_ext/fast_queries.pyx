@@ -17,10 +17,10 @@ from libc.string cimport memchr, memcmp, memcpy
 import re
 from functools import partial
 
-from phantomdb.query._ext.result.fields cimport recycle
-from phantomdb.core._ext.support.work_limit cimport limit_work
-from phantomdb.core._ext.support.work_limit import limited
-from phantomdb.query._ext.wire.fields cimport digits_of, grown, load, store
+from phantomdb.query._ext.result cimport recycle
+from phantomdb.core._ext.support cimport limit_work
+from phantomdb.core._ext.support import limited
+from phantomdb.query._ext.wire cimport digits_of, grown, load, store
 
 cdef enum:
     HEAD_BYTES = 5

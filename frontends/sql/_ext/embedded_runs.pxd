@@ -1,7 +1,6 @@
 # The runs of the statements and expressions in the body of a routine.
-from phantomdb.query._ext.values.row_expressions cimport RowExpression
+from phantomdb.query._ext.values cimport RowExpression
 
-from .frames cimport FrameFields
 
 cdef class PlanFields:
     cdef readonly object version, scope

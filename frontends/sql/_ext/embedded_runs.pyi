@@ -6,7 +6,7 @@ from phantomdb.frontends.sql._ext.frames import FrameFields
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.routines.embedded import Plan
 from phantomdb.frontends.sql.routines.frame import Frame
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.query._ext.values import RowExpression
 from phantomdb.query.result import Result
 from phantomdb.query.values import Type
 

@@ -2,7 +2,7 @@
 
 Each run looks for the plan that fits its catalog, its scope and the present types of its variables.
 """
-from phantomdb.core._ext.support.work_limit cimport is_inline, require_thread
+from phantomdb.core._ext.support cimport is_inline, require_thread
 
 
 cdef class PlanFields:

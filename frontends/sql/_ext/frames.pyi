@@ -5,7 +5,7 @@ from typing import Any
 
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.routines.frame import Variable
-from phantomdb.query._ext.rows.spilling.spool import Spool
+from phantomdb.query._ext.rows.spilling import Spool
 from phantomdb.query.catalog.objects import Function
 from phantomdb.query.errors import QueryError
 from phantomdb.query.sessions.session import Session

@@ -5,8 +5,8 @@ the conversion by itself.
 """
 cimport cython
 
-from phantomdb.query._ext.rows.rows_fields cimport RowsFields
-from phantomdb.core._ext.support.work_limit cimport admitted
+from phantomdb.query._ext.rows cimport RowsFields
+from phantomdb.core._ext.support cimport admitted
 
 cdef enum:
     TURNS_BETWEEN_PAUSES = 16

@@ -1,7 +1,5 @@
 """The calls of a function, from its arguments to its result: the base of Entry (routines/run.py)."""
-from phantomdb.query._ext.rows.spilling.spool cimport Spool, new_spool
-
-from .frames cimport FrameFields
+from phantomdb.query._ext.rows.spilling cimport Spool, new_spool
 
 
 cdef inline bint has_null(arguments) except -1:

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Final
 
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.query._ext.values import RowExpression
 
 WHOLE: Final[int]  # instead of the position of a field
 IS_NULL: Final[int]

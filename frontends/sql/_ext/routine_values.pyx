@@ -1,7 +1,7 @@
 """The variables of a routine as the parameters of one of its statements (frontends/sql/routines/embedded.py)."""
 cimport cython
 
-from phantomdb.query._ext.values.row_expressions cimport RowExpression
+from phantomdb.query._ext.values cimport RowExpression
 
 WHOLE, IS_NULL = -1, -2              # instead of the position of a field
 

@@ -14,8 +14,8 @@ from libc.string cimport memchr
 
 from decimal import Decimal
 
-from phantomdb.core._ext.support.status cimport raise_status
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_byte, buffer_free, buffer_init
+from phantomdb.core._ext.support cimport raise_status
+from phantomdb.core._ext.codec cimport Buffer, buffer_append, buffer_byte, buffer_free, buffer_init
 
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL

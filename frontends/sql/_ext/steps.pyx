@@ -7,10 +7,7 @@ stand for one.
 """
 cimport cython
 
-from phantomdb.query._ext.result.fields cimport ResultFields
-
-from .embedded_runs cimport ExpressionRuns, StatementRuns
-from .frames cimport FOUND, Destination, FrameFields, RowDestination
+from phantomdb.query._ext.result cimport ResultFields
 
 from itertools import repeat
 

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple, Self
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql._ext.parse_trees import are_alike
+from phantomdb.frontends.sql._ext import are_alike
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of

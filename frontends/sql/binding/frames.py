@@ -14,7 +14,7 @@ from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder, BaseQu
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.given_files import FRAME_PATH, READERS, client_files, is_frame
 from phantomdb.frontends.sql.syntax.parse import location_of
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.errors import FeatureNotSupported, InvalidParameterValue, UndefinedFunction
 from phantomdb.query.loading.files import files
 from phantomdb.query.loading.formats import Dialect

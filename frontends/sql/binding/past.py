@@ -11,7 +11,7 @@ from phantomdb.frontends.sql.binding.from_clause import bind_as_of
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.query import context
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.plans.builder import Builder
 from phantomdb.query.plans.evaluate import compile_expression
 from phantomdb.query.values import Type

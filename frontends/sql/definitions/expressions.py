@@ -19,7 +19,7 @@ from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.routines.inlining import inlined, versioned
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.dependencies import columns_of
 from phantomdb.query.catalog.objects import FLEXIBLE_FIELDS, OLD, OPERATION, Column, Function, StoredExpression, Table
 from phantomdb.query.errors import FeatureNotSupported, InvalidObjectDefinition

@@ -39,7 +39,7 @@ from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.storage_parameters import bind_storage
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 from phantomdb.frontends.sql.system.expressions import string_text
-from phantomdb.query._ext.values.row_expressions import interval_key
+from phantomdb.query._ext.values import interval_key
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.constraints import IndexDefinition, columns_named, create_index
 from phantomdb.query.catalog.names import for_relation as name_for_relation

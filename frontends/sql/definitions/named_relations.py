@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from phantomdb.frontends.sql.resolving.printer import body_text
 from phantomdb.frontends.sql.syntax.parse import Statement
 from phantomdb.query import context
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.catalog import Catalog, relation_named
 from phantomdb.query.catalog.dependencies import parts
 from phantomdb.query.catalog.kinds.dependencies import BY_NAME, mentioning

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql._ext.passed_values import TypedValues, parameter_values, passed_types
+from phantomdb.frontends.sql._ext import TypedValues, parameter_values, passed_types
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.binders import Running
 from phantomdb.frontends.sql.binding.collections import CollectionFields
@@ -45,7 +45,7 @@ from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_crea
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types
 from phantomdb.frontends.sql.partitions import statements as partitions
 from phantomdb.frontends.sql.syntax.parse import Statement, kind_of, part
-from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query._ext.values import FieldMismatch
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.definition import SequenceDefinition, create_sequence
 from phantomdb.query.catalog.dependencies import tables_of

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from phantomdb.core.support import traffic
-from phantomdb.frontends.sql._ext.passed_values import fast_key, parameter_values
+from phantomdb.frontends.sql._ext import fast_key, parameter_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.plan_cache import BoundStatement

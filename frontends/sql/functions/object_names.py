@@ -12,7 +12,7 @@ from typing import Any
 from phantomdb.frontends.sql.system import built_ins, lookup, oids, routines
 from phantomdb.frontends.sql.system.collations import built_in_collation, collation_oid
 from phantomdb.frontends.sql.system.types import LISTED_TYPES
-from phantomdb.query._ext.values.numerics import read_int
+from phantomdb.query._ext.values import read_int
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.extensions import ALWAYS_THERE
 from phantomdb.query.catalog.objects import Function, Operator

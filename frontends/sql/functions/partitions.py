@@ -11,7 +11,7 @@ from phantomdb.frontends.sql.system import lookup
 from phantomdb.query.catalog.partitions import tree
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
-from phantomdb.query.library._ext.values.lookup3 import seeded_hash
+from phantomdb.query.library._ext.values import seeded_hash
 from phantomdb.query.types.user_oids import id_of, oid
 from phantomdb.query.values import BIGINT, BOOL, INT, OID, REGCLASS, TEXT, Kind, Type
 

@@ -11,7 +11,7 @@ from decimal import Decimal
 from phantomdb.frontends.sql.system import lookup
 from phantomdb.frontends.sql.system.ownership import current_rights
 from phantomdb.query import context
-from phantomdb.query._ext.values.numerics import cast_to_integer
+from phantomdb.query._ext.values import cast_to_integer
 from phantomdb.query.catalog.objects import Database, Table
 from phantomdb.query.catalog.rights import denied
 from phantomdb.query.errors import InvalidParameterValue, UndefinedDatabase

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.catalog import Catalog, Relation
 from phantomdb.query.catalog.objects import Table, View
 from phantomdb.query.catalog.partitions.bounds import condition_of as partition_condition

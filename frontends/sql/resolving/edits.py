@@ -7,7 +7,7 @@ from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.sql._ext.parse_trees import are_alike
+from phantomdb.frontends.sql._ext import are_alike
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of, nodes_in, part
 from phantomdb.query.catalog.resolved import Piece
 from phantomdb.query.support.long_calls import check_call

@@ -10,7 +10,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.frontends.sql._ext import sql_text
+from phantomdb.frontends.sql import _ext as sql_text
 from phantomdb.frontends.sql.binding.scope import Variables
 from phantomdb.frontends.sql.routines.parse import Body, parse_body
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement

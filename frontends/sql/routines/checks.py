@@ -13,7 +13,7 @@ from phantomdb.query.errors import DatatypeMismatch, NoDataFound, QueryError, To
 from phantomdb.query.state.notices import Notice
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.sql._ext.frames import FrameFields
+    from phantomdb.frontends.sql._ext import FrameFields
 
 Parameters = Iterable[tuple[str, str | None]]  # the names and the texts of the values that a statement has got
 

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from itertools import count
 from typing import NamedTuple
 
-from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.frontends.sql._ext.frames import RowDestination
+from phantomdb.core._ext.support import require_thread
+from phantomdb.frontends.sql._ext import RowDestination
 from phantomdb.frontends.sql.routines.embedded import EmbeddedStatement, embedded
 from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
 from phantomdb.frontends.sql.syntax.parse import Statement, change_in

@@ -7,7 +7,7 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.sql._ext.steps import Declare
+from phantomdb.frontends.sql._ext import Declare
 from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression

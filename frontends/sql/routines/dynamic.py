@@ -11,8 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.frontends.sql._ext.frames import RowDestination
-from phantomdb.frontends.sql._ext.passed_values import parameter_values
+from phantomdb.frontends.sql._ext import RowDestination, parameter_values
 from phantomdb.frontends.sql.binding.datatypes import may_change_modifiers
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.routines import cursors

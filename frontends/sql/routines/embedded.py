@@ -16,9 +16,8 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.frontends.sql._ext.embedded_runs import ExpressionRuns, PlanFields, StatementRuns
-from phantomdb.frontends.sql._ext.routine_values import IS_NULL, WHOLE, Arguments
+from phantomdb.core._ext.support import require_thread
+from phantomdb.frontends.sql._ext import IS_NULL, WHOLE, Arguments, ExpressionRuns, PlanFields, StatementRuns
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -32,8 +31,7 @@ from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.routines.parse import CONFLICTS
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of
 from phantomdb.query import context
-from phantomdb.query._ext.values.field_path import FieldMismatch
-from phantomdb.query._ext.values.row_expressions import ColumnValue, EvaluationContext, RowExpression, RowFunction
+from phantomdb.query._ext.values import ColumnValue, EvaluationContext, FieldMismatch, RowExpression, RowFunction
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Function
 from phantomdb.query.catalog.signatures import signature_of

@@ -10,7 +10,7 @@ from functools import lru_cache, partial
 from operator import itemgetter
 from typing import Any, NamedTuple, NoReturn
 
-from phantomdb.frontends.sql._ext.frames import FrameFields
+from phantomdb.frontends.sql._ext import FrameFields
 from phantomdb.frontends.sql.routines.checks import check_widths
 from phantomdb.query import context
 from phantomdb.query.catalog.objects import Domain

@@ -15,7 +15,7 @@ from collections.abc import Collection, Mapping
 from itertools import pairwise
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.frontends.sql._ext import sql_text
+from phantomdb.frontends.sql import _ext as sql_text
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.syntax.extensions import MARK, end_of_timestamp, is_commented_gap
 from phantomdb.frontends.sql.syntax.parse import parsed

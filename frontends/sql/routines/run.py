@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql._ext.function_runs import FunctionRuns
+from phantomdb.frontends.sql._ext import FunctionRuns
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder

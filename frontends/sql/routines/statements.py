@@ -14,9 +14,8 @@ from collections.abc import Callable, Container, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from phantomdb.frontends.sql._ext import steps
-from phantomdb.frontends.sql._ext.frames import RowDestination
-from phantomdb.frontends.sql._ext.steps import Jump
+from phantomdb.frontends.sql import _ext as steps
+from phantomdb.frontends.sql._ext import Jump, RowDestination
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines import checks, cursors, exceptions, transactions
 from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record, require_scalar

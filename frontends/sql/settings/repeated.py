@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, NamedTuple, cast
 
-from phantomdb.core._ext.support.giving_up import GiveUp
+from phantomdb.core._ext.support import GiveUp
 from phantomdb.frontends.sql import settings
 from phantomdb.query.changes.programs import over_row
 from phantomdb.query.functions.properties import Operation

@@ -22,7 +22,7 @@ from collections.abc import Collection, Container
 
 from msgspec import Struct, field
 
-from phantomdb.frontends.sql._ext import sql_text
+from phantomdb.frontends.sql import _ext as sql_text
 from phantomdb.query.errors import FeatureNotSupported, SyntaxFailure, UndefinedParameter
 from phantomdb.query.values.numbers import capped_int
 

@@ -22,8 +22,8 @@ from contextlib import contextmanager
 from decimal import Decimal
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.frontends.sql._ext import sql_text
-from phantomdb.frontends.sql._ext.passed_values import parameter_values, passed_types
+from phantomdb.frontends.sql import _ext as sql_text
+from phantomdb.frontends.sql._ext import parameter_values, passed_types
 from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, parameter_types
 from phantomdb.frontends.sql.syntax.parse import Statement
 from phantomdb.query import context

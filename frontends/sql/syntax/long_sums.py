@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from bisect import bisect_left
 
-from phantomdb.frontends.sql._ext import sql_text
+from phantomdb.frontends.sql import _ext as sql_text
 
 MOST_TERMS = 200  # a sum with more of them is grouped
 _WITHIN = {b"+", b"-", b"*", b"/", b"%", b"^"}

@@ -22,8 +22,9 @@ from typing import TYPE_CHECKING, Literal, TypeGuard, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql._ext import parse_trees, sql_text
-from phantomdb.frontends.sql._ext.deep_calls import call_on_stack, may_call_here
+from phantomdb.frontends.sql import _ext as parse_trees
+from phantomdb.frontends.sql import _ext as sql_text
+from phantomdb.frontends.sql._ext import call_on_stack, may_call_here
 from phantomdb.frontends.sql.syntax import long_sums
 from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
 from phantomdb.frontends.sql.syntax.hints import instead

@@ -17,7 +17,7 @@ from phantomdb.frontends.sql.system.types import (
     type_oid,
 )
 from phantomdb.query import context
-from phantomdb.query._ext.values.numerics import read_int
+from phantomdb.query._ext.values import read_int
 from phantomdb.query.catalog.catalog import Catalog, Relation
 from phantomdb.query.catalog.extensions import EXTENSION_OF_TYPE, schemas_of_extensions
 from phantomdb.query.catalog.kinds import TYPE_CLASSES

@@ -9,7 +9,7 @@ from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.definitions.expressions import Columns
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.loading.values import Batch
 from phantomdb.query.plans.evaluate import compile_expression

@@ -16,12 +16,12 @@ from functools import cached_property, partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.frontends.sql._ext.passed_values import parameter_values
+from phantomdb.frontends.sql._ext import parameter_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.datatypes import may_change_modifiers
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of, with_condition
-from phantomdb.query._ext.rows.statement_reads import is_deleted_since
+from phantomdb.query._ext.rows import is_deleted_since
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.errors import (
     CursorNotScrollable,

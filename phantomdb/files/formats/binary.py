@@ -11,7 +11,7 @@ from functools import partial
 from typing import IO
 
 from phantomdb.files.files import BATCH_ROWS, BLOCK_BYTES, location_of, opened
-from phantomdb.query._ext.wire.field_reader import FieldReader, binary_rows
+from phantomdb.query._ext.wire import FieldReader, binary_rows
 from phantomdb.query.errors import BadFileFormat, DatatypeMismatch
 from phantomdb.query.loading.values import Batch
 from phantomdb.query.memory_account import Room

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial, reduce
 from typing import IO, TYPE_CHECKING, NoReturn
 
-from phantomdb.files._ext.csv_records import PlainCells, inner_quote, records_end
+from phantomdb.files._ext import PlainCells, inner_quote, records_end
 from phantomdb.files.files import BLOCK_BYTES, Report, count_lines, match_header, opened, right_width
 from phantomdb.query.errors import BadFileFormat, CharacterNotInRepertoire
 from phantomdb.query.loading.formats import FileFormat

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from phantomdb.files.files import BLOCK_BYTES, Report, location_of, match_header, opened
-from phantomdb.query._ext.wire.field_reader import text_rows
+from phantomdb.query._ext.wire import text_rows
 from phantomdb.query.loading.formats import FileFormat
 from phantomdb.query.loading.values import Batch
 from phantomdb.query.memory_account import Room

@@ -7,8 +7,6 @@ from cpython.exc cimport PyErr_CheckSignals
 from libc.errno cimport EAGAIN, EINTR, errno
 from libc.stddef cimport size_t
 
-from .zmtp cimport Frames
-
 cdef extern from "<sys/socket.h>" nogil:
     ssize_t send(int handle, const void *data, size_t size, int flags)
     int shutdown(int handle, int how)

@@ -2,7 +2,7 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.core._ext.codec cimport Buffer
 
 cdef class Codec:
     cdef object extend               # what MessagePack has no type for -> Extension, or what to write in its place

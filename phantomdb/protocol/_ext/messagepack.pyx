@@ -18,9 +18,9 @@ from libc.stdint cimport int8_t, int16_t, int32_t, int64_t, uint8_t, uint32_t, u
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from phantomdb.core._ext.support.giving_up import WrongValue
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail, raise_status
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
+from phantomdb.core._ext.support import WrongValue
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, checked, fail, raise_status
+from phantomdb.core._ext.codec cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL

@@ -2,8 +2,7 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.codec.scalars cimport Buffer
-from .messagepack cimport Codec
+from phantomdb.core._ext.codec cimport Buffer
 
 cdef enum:
     HEAD_BYTES_MAX = 9               # in front of a message

@@ -9,9 +9,8 @@ from libc.stdint cimport uint8_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memmove
 
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
-from .messagepack cimport Codec, take_list
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail
+from phantomdb.core._ext.codec cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 
 cdef extern from "<sys/socket.h>" nogil:
     ssize_t recv(int handle, void *data, size_t size, int flags)

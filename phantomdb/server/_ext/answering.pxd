@@ -1,5 +1,4 @@
 # A connection whose requests the server's loop answers itself where it can.
-from .sending cimport Sender
 
 cdef class Answering(Sender):
     cdef public object _host, _own_answer, _end_commit, _conversation

@@ -9,9 +9,8 @@ as a hundred calls. So some free chunks are kept, and for the same reason some f
 """
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.huge_pages cimport map_aligned_page
-from phantomdb.core._ext.support.platform cimport HUGE_PAGE_BYTES, cas_ptr, swap_ptr
-from phantomdb.core._ext.support.system cimport advise_huge_pages
+from phantomdb.core._ext.storage cimport map_aligned_page
+from phantomdb.core._ext.support cimport HUGE_PAGE_BYTES, advise_huge_pages, cas_ptr, swap_ptr
 
 cdef extern from "Python.h":
     ctypedef struct PyObjectArenaAllocator:

@@ -6,11 +6,10 @@ cimport cython
 from libc.stdint cimport uint32_t, uint64_t
 from posix.unistd cimport write
 
-from phantomdb.core._ext.storage.engine.engine cimport DURABILITY_COMMIT, Engine
-from phantomdb.core._ext.support.platform cimport (condition_destroy, condition_init, condition_signal, condition_t,
-                                                   condition_wait, load_u64, mutex_destroy, mutex_init, mutex_lock,
-                                                   mutex_t, mutex_unlock, store_u64, sub_u32)
-from phantomdb.core._ext.support.status cimport raise_status
+from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, Engine
+from phantomdb.core._ext.support cimport (condition_destroy, condition_init, condition_signal, condition_t,
+                                          condition_wait, load_u64, mutex_destroy, mutex_init, mutex_lock, mutex_t,
+                                          mutex_unlock, raise_status, store_u64, sub_u32)
 
 cdef struct Position:
     uint64_t timestamp, end_lsn      # of a commit

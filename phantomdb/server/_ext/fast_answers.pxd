@@ -1,8 +1,6 @@
 # The calls of a server's connection that can be answered at once.
-from phantomdb.core._ext.codec.scalars cimport Buffer
-from phantomdb.protocol._ext.mutex cimport Mutex
-from phantomdb.protocol._ext.messagepack cimport Codec
-from phantomdb.protocol._ext.zmtp cimport Frame, Frames
+from phantomdb.core._ext.codec cimport Buffer
+from phantomdb.protocol._ext cimport Codec, Frame, Frames, Mutex
 
 cdef class FastAnswers:
     cdef Frames frames

@@ -3,9 +3,7 @@
 from collections.abc import Callable, Sized
 from typing import Any, Protocol, TypeAlias
 
-from phantomdb.protocol._ext.messagepack import Codec
-from phantomdb.protocol._ext.mutex import Mutex
-from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol._ext import Codec, Frames, Mutex
 
 _Call: TypeAlias = Callable[..., tuple[Any, ...] | bool | None]
 

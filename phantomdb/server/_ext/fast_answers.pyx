@@ -8,9 +8,9 @@ in the buffer for phantomdb/server/node/peer.py.
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_free, buffer_init
-from phantomdb.protocol._ext.messagepack cimport Codec, put_list, take_list
-from phantomdb.protocol._ext.zmtp cimport HEAD_BYTES_MAX, Frame, Frames, begin_message, end_message
+from phantomdb.core._ext.codec cimport Buffer, buffer_free, buffer_init
+from phantomdb.protocol._ext cimport (HEAD_BYTES_MAX, Codec, Frame, Frames, begin_message, end_message, put_list,
+                                      take_list)
 
 cdef extern from "<sys/socket.h>" nogil:
     ssize_t send(int handle, const void *data, size_t size, int flags)

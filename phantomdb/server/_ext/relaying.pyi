@@ -2,7 +2,7 @@
 
 import socket
 
-from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol._ext import Frames
 from phantomdb.protocol.curve import Channel
 from phantomdb.server._ext.answering import Answering
 from phantomdb.server._ext.sending import Sender

@@ -10,13 +10,11 @@ from cpython.bytearray cimport PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stddef cimport size_t
 
-from phantomdb.query._ext.rows.rows_fields cimport RowsFields
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
-from phantomdb.query._ext.wire.fields cimport load
-from .answering cimport Answering
-from .sending cimport Sender
-from phantomdb.protocol._ext.zmtp cimport Frame, Frames, begin_message, end_message
+from phantomdb.query._ext.rows cimport RowsFields
+from phantomdb.core._ext.support cimport checked
+from phantomdb.core._ext.codec cimport Buffer, buffer_append, buffer_free, buffer_init
+from phantomdb.query._ext.wire cimport load
+from phantomdb.protocol._ext cimport Frame, Frames, begin_message, end_message
 
 cdef enum:
     RELAY_STACK_BYTES = 4096

@@ -7,8 +7,6 @@ wakes share the next round, and asking would fill all its pauses with work.
 """
 cimport cython
 
-from .answering cimport Answering
-
 from select import POLLERR as _ERROR, POLLHUP as _HUNG_UP, POLLIN as _READABLE, POLLOUT as _WRITABLE
 from time import perf_counter
 

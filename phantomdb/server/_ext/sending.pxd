@@ -1,5 +1,5 @@
 # A connection of a server: what it receives, and the output that its client has not read yet.
-from phantomdb.protocol._ext.mutex cimport Mutex
+from phantomdb.protocol._ext cimport Mutex
 
 cdef class Sender:
     cdef readonly object _server, connection

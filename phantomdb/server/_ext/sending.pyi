@@ -2,7 +2,7 @@
 
 import socket
 
-from phantomdb.protocol._ext.mutex import Mutex
+from phantomdb.protocol._ext import Mutex
 from phantomdb.server.node.server_state import ServerState
 
 RECEIVED_BYTES: int

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.server._ext.request_counters import Counters
+from phantomdb.server._ext import Counters
 from phantomdb.server.admission.authentication import Authenticator
 from phantomdb.server.admission.limits import limits_of
 from phantomdb.server.admission.watchdog import Watchdog

@@ -25,7 +25,7 @@ from phantomdb.cluster.members import node_of
 from phantomdb.cluster.messages import Number
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
 from phantomdb.core.storage.sharding.splits import hash_slots_at
 from phantomdb.server.cluster.digest import OF_GROUP, OF_ROOT, SyncPoint, digest, slice_digest, sync_point_of

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.sharding.own_data import own_rows
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.sharding import own_rows
 from phantomdb.core.storage.sharding.participant import OUTCOMES, PREPARED, prepared_stamps
 from phantomdb.core.storage.sharding.rules import PLACED, TABLES
 from phantomdb.core.storage.snapshots import local_snapshot

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import msgspec
 
 from phantomdb.cluster import members as formats
-from phantomdb.cluster._ext.leases import FollowerLeases
+from phantomdb.cluster._ext import FollowerLeases
 from phantomdb.cluster.activity import ClusterActivity
 from phantomdb.cluster.control.controller import CALM_TICK_S, Controller
 from phantomdb.cluster.control.membership import CHANGE_S

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.cluster.groups import reconciler
 from phantomdb.cluster.transactions.requests import Method
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError
 from phantomdb.server.node.receipt_store import PREFIX as RECEIPTS_PREFIX
 

@@ -11,7 +11,7 @@ from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.query.errors import MemoryBudgetExceeded, StatementCancelled
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.term import Term
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.support.cancellation import Cancellation

@@ -20,8 +20,8 @@ from phantomdb.core.support.events import Waker
 
 if TYPE_CHECKING:
     from phantomdb.cluster.tasks import Future
-    from phantomdb.core._ext.storage.sharding.placer import SmallCommit
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.sharding import SmallCommit
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.sharding.router import WorkByGroup
     from phantomdb.server.cluster.member import Member
 

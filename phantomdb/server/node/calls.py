@@ -72,7 +72,7 @@ from phantomdb.server.node.statements import Statements
 from phantomdb.server.node.streams import Stream, opened
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.keyspace import Snapshot
+    from phantomdb.core._ext.storage.engine import Snapshot
     from phantomdb.core.storage.term import Term
     from phantomdb.core.storage.timestamps import AsOf
     from phantomdb.query.state.settings import SettingsSnapshot

@@ -13,13 +13,13 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.transactions.transaction import finish_commits
+from phantomdb.core._ext.storage.transactions import finish_commits
 from phantomdb.core.support.events import Waker
-from phantomdb.server._ext.commit_waiter import CommitWaiter
+from phantomdb.server._ext import CommitWaiter
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
-    from phantomdb.core._ext.storage.replicas.replication import Replica
+    from phantomdb.core._ext.storage.engine import Engine
+    from phantomdb.core._ext.storage.replicas import Replica
 
 Begun = tuple[tuple[int, int], Callable[[Exception | None], None]]  # a commit's position, and what gets its outcome
 

@@ -16,13 +16,13 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from phantomdb.core._ext.storage.transactions.open_commits import end_commit, log_commit
+from phantomdb.core._ext.storage.transactions import end_commit, log_commit
 from phantomdb.core.errors import CommitUnknown
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.locks.holder import Obstacle
     from phantomdb.core.storage.term import Term
     from phantomdb.query.sessions.session import Session

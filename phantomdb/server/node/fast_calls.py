@@ -13,12 +13,12 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, cast
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.core._ext.support.work_limit import limited
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.support import limited
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.protocol.answers import Done, Message, Wire
-from phantomdb.query._ext.rows.documents.rows import STALE
+from phantomdb.query._ext.rows.documents import STALE
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.collection import Collection
     from phantomdb.query.result import Result
     from phantomdb.query.sessions.session import Session
-    from phantomdb.server._ext.fast_answers import FastAnswers
+    from phantomdb.server._ext import FastAnswers
     from phantomdb.server.node.dispatcher import Dispatcher
     from phantomdb.server.node.placement import Placement
     from phantomdb.server.node.session_calls import SessionCalls

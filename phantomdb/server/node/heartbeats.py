@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Protocol
 from phantomdb.protocol import frames
 
 if TYPE_CHECKING:
-    from phantomdb.protocol._ext.zmtp import Frames
+    from phantomdb.protocol._ext import Frames
     from phantomdb.server.node.server_state import ServerState
 
 

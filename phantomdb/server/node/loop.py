@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
+from phantomdb.core._ext.storage.disk import forbid_disk_reads
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.events import READABLE
 from phantomdb.core.support.machine import processor_count
@@ -27,8 +27,7 @@ from phantomdb.protocol.frames import is_greeting
 from phantomdb.protocol.sockets import ATTACH_GREETING, ask_whether_alive, peer_user
 from phantomdb.query.frontends.interfaces import FIRST_BYTES, HostedFrontend
 from phantomdb.query.plugins import frontend
-from phantomdb.server._ext.rounds import EagerPoll, Rounds
-from phantomdb.server._ext.sending import RECEIVED_BYTES
+from phantomdb.server._ext import RECEIVED_BYTES, EagerPoll, Rounds
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.admission.client import Origin
 from phantomdb.server.admission.local import is_own_user

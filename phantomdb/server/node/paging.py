@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
-from phantomdb.query._ext.rows.spilling.holding import size_of
+from phantomdb.query._ext.rows.spilling import size_of
 from phantomdb.query.memory.portions import STEP_ROWS, portion
 
 T = TypeVar("T")

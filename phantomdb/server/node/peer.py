@@ -12,13 +12,12 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CommitUnknown, CorruptionError, InvalidArgument, LimitExceeded
 from phantomdb.protocol import frames
-from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol._ext import Frames
 from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Failure, Message, Wire
 from phantomdb.protocol.errors import NotSendable, described
 from phantomdb.protocol.values import codec, packed, unpacked
 from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS
-from phantomdb.server._ext.fast_answers import FastAnswers
-from phantomdb.server._ext.sending import STRANGER_BYTES_MAX, UNREAD_BYTES, Sender
+from phantomdb.server._ext import STRANGER_BYTES_MAX, UNREAD_BYTES, FastAnswers, Sender
 from phantomdb.server.admission.client import Client
 from phantomdb.server.node import gate, unreadable
 from phantomdb.server.node.call_jobs import job_for
@@ -29,7 +28,7 @@ from phantomdb.server.node.heartbeats import Heartbeats
 if TYPE_CHECKING:
     import socket
 
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.protocol import curve
     from phantomdb.server.admission.client import Origin

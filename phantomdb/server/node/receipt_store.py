@@ -22,8 +22,8 @@ from collections.abc import Callable, Iterator
 from math import inf
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.errors import GroupUnavailable, NotLeader, RetryableConflict, SnapshotTooOld
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.support import clock
@@ -31,7 +31,7 @@ from phantomdb.protocol.errors import AnswerLost
 from phantomdb.protocol.values import codec, packed
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.store import Store
     from phantomdb.query.engine import QueryEngine
 

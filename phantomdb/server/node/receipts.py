@@ -26,7 +26,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.errors import CommitUnknown, InvalidArgument, NotLeader, RetryableConflict
 from phantomdb.core.storage.transactions import KeyTransaction, Tries
 from phantomdb.core.support import clock
@@ -46,7 +46,7 @@ from phantomdb.server.node.receipt_store import (
 )
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.state.settings import SettingsSnapshot
     from phantomdb.server.cluster.request_term import Effects

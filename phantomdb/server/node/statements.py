@@ -11,8 +11,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.frontends.sql._ext.shapes import Shape
-from phantomdb.frontends.sql._ext.sql_text import lift
+from phantomdb.frontends.sql._ext import Shape, lift
 from phantomdb.protocol.types import type_to_wire
 from phantomdb.query.values import in_documents
 from phantomdb.query.values.outputs import document_rows

@@ -9,7 +9,7 @@ from phantomdb.protocol.frames import LONG
 from phantomdb.protocol.values import codec
 
 if TYPE_CHECKING:
-    from phantomdb.protocol._ext.zmtp import Frames
+    from phantomdb.protocol._ext import Frames
     from phantomdb.protocol.answers import Message
 
 NAME = "unreadable"  # of the call that stands for one; its argument is the error

@@ -8,7 +8,7 @@ from contextvars import Context, ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
+from phantomdb.core._ext.storage.disk import forbid_disk_reads
 from phantomdb.core.support.stopping import thread
 from phantomdb.query import context
 from phantomdb.query.prepared.fallbacks import AT_ONCE_ERRORS

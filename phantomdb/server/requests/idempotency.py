@@ -35,7 +35,7 @@ from phantomdb.server.routes.databases import TARGET
 if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.query.sessions.session import Session
     from phantomdb.server.requests.provider import Provider
 

@@ -22,7 +22,7 @@ from phantomdb.server.routes.databases import TARGET, prefix_of
 if TYPE_CHECKING:
     from starlette.requests import Request
 
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.authentication import Caller

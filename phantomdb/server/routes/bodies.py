@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 import msgspec
 from starlette.requests import ClientDisconnect, Request
 
-from phantomdb.query._ext.text.json_fractions import long_fractions
+from phantomdb.query._ext.text import long_fractions
 from phantomdb.query.support.budgets import current_budget
 from phantomdb.query.values.json import read_fraction
 

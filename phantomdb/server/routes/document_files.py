@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from decimal import Decimal
 from typing import IO, TYPE_CHECKING, Any, cast
 
-from phantomdb.core._ext.codec import document
+from phantomdb.core._ext import codec as document
 from phantomdb.files.export import write
 from phantomdb.query.result import RowStream
 from phantomdb.query.values import ANY, TEXT

@@ -18,7 +18,7 @@ from starlette.responses import Response
 from phantomdb.query.activity.backends import Backends
 from phantomdb.query.roles import Role
 from phantomdb.query.state.identity import require
-from phantomdb.server._ext.request_counters import BOUNDS_S
+from phantomdb.server._ext import BOUNDS_S
 from phantomdb.server.routes.declared import OF_OWNER
 from phantomdb.server.routes.operations import Call, HttpOperation
 

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import msgspec
 from starlette.responses import Response
 
-from phantomdb.core._ext.codec.objects import classes_of
+from phantomdb.core._ext.codec import classes_of
 from phantomdb.query.errors import InvalidTransactionState
 from phantomdb.query.values import Type
 from phantomdb.query.values.casts import writer

@@ -3,10 +3,10 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.query._ext.prepared.statements import Change
-from phantomdb.query._ext.rows.writing.row_changes import RowChange
-from phantomdb.query._ext.values.row_expressions import ParameterTypes, RowExpression
+from phantomdb.query._ext.rows.writing import RowChange
+from phantomdb.query._ext.values import ParameterTypes, RowExpression
 from phantomdb.query.execution.plan_cache import PreparedQuery
 from phantomdb.query.tables.rows import RowTransaction
 

@@ -7,14 +7,13 @@ cimport cython
 
 from functools import partial
 
-from ..rows.rows_fields cimport RowsFields
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from ..rows.writing.row_changes cimport RowChange
-from ..values.row_expressions cimport ParameterTypes, RowExpression, computed
-from ..values.row_expressions import computed_rows
-from ..rows.row_operators import as_they_are
-from ..rows.spilling.spool import spooled
-from .statements cimport Change
+from phantomdb.query._ext.rows cimport RowsFields
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.query._ext.rows.writing cimport RowChange
+from phantomdb.query._ext.values cimport ParameterTypes, RowExpression, computed
+from phantomdb.query._ext.values import computed_rows
+from phantomdb.query._ext.rows import as_they_are
+from phantomdb.query._ext.rows.spilling import spooled
 
 cdef object _as_they_are = as_they_are
 

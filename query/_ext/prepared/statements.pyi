@@ -3,9 +3,9 @@
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeAlias, TypeVar, final
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.query._ext.result.fields import TextRuns
-from phantomdb.query._ext.values.row_expressions import ParameterTypes
+from phantomdb.core._ext.storage.transactions import TransactionCore
+from phantomdb.query._ext.result import TextRuns
+from phantomdb.query._ext.values import ParameterTypes
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.execution.plan_cache import PreparedQuery
 from phantomdb.query.execution.session_state import SessionState

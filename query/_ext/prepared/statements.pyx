@@ -10,23 +10,17 @@ cimport cython
 from cpython.list cimport PyList_GET_SIZE
 from libc.stdint cimport uint64_t
 
-from phantomdb.core._ext.support.platform cimport load_u64
-from phantomdb.core._ext.storage.transactions.transaction cimport (TRANSACTION_OPEN, TransactionCore, is_holding,
-                                                                   is_pessimistic)
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_mark
-from phantomdb.core._ext.support.giving_up import OutOfTime
-from ..support.call_checks cimport give_up_at, watch_request
-from ..support.call_checks import check_call
-from ..rows.change_counts cimport ChangeCount, ChangeCounts
-from ..result.fields cimport ResultFields, TextRuns, are_plain, new_result
-from ..values.row_expressions cimport ParameterTypes
-from ..rows.row_reader cimport is_current
-from ..rows.row_reader import STALE as _STALE
-from ..rows.rows_fields cimport RowsFields
-from ..state.session_fields cimport SessionFields
-from ..state.statement_statistics cimport monotonic_s
-from phantomdb.core._ext.support.work_limit cimport limit_work
-from ..rows.writes import LoneChanges
+from phantomdb.core._ext.support cimport limit_work, load_u64
+from phantomdb.core._ext.storage.transactions cimport TRANSACTION_OPEN, TransactionCore, is_holding, is_pessimistic
+from phantomdb.core._ext.storage.concurrency cimport write_set_mark
+from phantomdb.core._ext.support import OutOfTime
+from phantomdb.query._ext.support cimport give_up_at, watch_request
+from phantomdb.query._ext.support import check_call
+from phantomdb.query._ext.rows cimport ChangeCount, ChangeCounts, RowsFields, is_current
+from phantomdb.query._ext.result cimport ResultFields, TextRuns, are_plain, new_result
+from phantomdb.query._ext.values cimport ParameterTypes
+from phantomdb.query._ext.rows import STALE as _STALE, LoneChanges
+from phantomdb.query._ext.state cimport SessionFields, monotonic_s
 
 from importlib import import_module
 

@@ -8,8 +8,6 @@ from decimal import Decimal
 from functools import partial
 from uuid import UUID
 
-from .fields cimport ResultFields, TextRuns, recycle
-
 cdef enum:
     MAX_STATEMENTS = 1000
     MAX_ROWS = 1000                  # of a result that is kept for comparison

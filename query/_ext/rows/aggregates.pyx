@@ -6,11 +6,11 @@ an aggregate offers.
 cimport cython
 from cpython.object cimport Py_GT, Py_LT, PyObject_RichCompareBool
 
-from ..support.call_checks cimport after_call
-from .spilling.sorter cimport Sorter
-from phantomdb.core._ext.support.work_limit cimport admitted
+from phantomdb.query._ext.support cimport after_call
+from phantomdb.query._ext.rows.spilling cimport Sorter
+from phantomdb.core._ext.support cimport admitted
 
-from ..values.row_expressions import same
+from phantomdb.query._ext.values import same
 
 cdef enum:
     LONG = 20

@@ -4,8 +4,6 @@ The locks of FOR UPDATE are such a test in a cluster: a trip for each row is slo
 """
 cimport cython
 
-from .row_operators cimport Execution, Operator, pick, pull, restore, start
-
 cdef enum:
     BATCH_ROWS_MAX = 1024
 

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable
 from typing import final
 
 from phantomdb.query._ext.rows.row_operators import Operator
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.query._ext.values import RowExpression
 
 @final
 class BestRows(Operator):

@@ -4,8 +4,7 @@ from libc.math cimport INFINITY, isnan, nextafter
 
 from heapq import heappush, heapreplace
 
-from ..values.row_expressions cimport RowExpression
-from .row_operators cimport Execution, Operator, pull, start
+from phantomdb.query._ext.values cimport RowExpression
 
 
 @cython.final

@@ -4,9 +4,7 @@ So a LIMIT above the scans ends a recursion, and leaves the later rows of a lock
 """
 cimport cython
 
-from .row_operators cimport Execution, Operator, as_key, fill, pick, pull, start
-from .spilling.keyed cimport KeyCounts
-from .spilling.spool cimport Spool, new_spool
+from phantomdb.query._ext.rows.spilling cimport KeyCounts, Spool, new_spool
 
 
 @cython.final

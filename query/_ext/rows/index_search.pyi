@@ -3,11 +3,11 @@
 from collections.abc import Callable, Iterable, Iterator
 from typing import final
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.query._ext.rows.row_operators import Operator
 from phantomdb.query._ext.rows.row_reader import RowReader
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.query._ext.values import RowExpression
 from phantomdb.query.indexes.groups import Group
 
 @final

@@ -10,13 +10,9 @@ from libc.stddef cimport size_t
 
 from itertools import filterfalse, islice
 
-from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.storage.engine.routed cimport routing_of
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from ..values.row_expressions cimport RowExpression
-from .row_operators cimport Execution, Operator, fill, passes
-from .row_reader cimport RowReader, _Rows
+from phantomdb.core._ext.storage.engine cimport Engine, Row, Scan, routing_of
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.query._ext.values cimport RowExpression
 
 cdef enum:
     ENTRIES_BEFORE_SEEK = 48           # a new scan costs about as much as stepping over this many entries

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.query._ext.values import RowExpression
 from phantomdb.query.context import StepCounter
 
 def exact_key(values: Sequence[object]) -> tuple[object, ...] | None:

@@ -4,7 +4,7 @@ cimport cython
 from datetime import date as _date
 from uuid import UUID as _UUID
 
-from ..values.row_expressions cimport RowExpression
+from phantomdb.query._ext.values cimport RowExpression
 
 cdef enum:
     ENTRY_BYTES = 200                # without the contents of texts

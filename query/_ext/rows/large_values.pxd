@@ -3,12 +3,11 @@ cimport cython
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.cursors.cursor cimport Cursor
-from phantomdb.core._ext.storage.engine.scan cimport Scan
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.support.platform cimport get_u16, get_u32
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.codec.record cimport ValueBytes
+from phantomdb.core._ext.storage.cursors cimport Cursor
+from phantomdb.core._ext.storage.engine cimport Engine, Scan
+from phantomdb.core._ext.support cimport get_u16, get_u32
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.codec cimport ValueBytes
 
 cdef enum:
     TAG_MARK = 3                     # the first byte of a tag, and of no record

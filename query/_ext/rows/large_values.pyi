@@ -3,10 +3,8 @@
 from collections.abc import Container
 from typing import Self, TypeAlias, final
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.engine.keyspace import Snapshot
-from phantomdb.core._ext.storage.engine.scan import Scan
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace, TransactionScan
+from phantomdb.core._ext.storage.engine import Engine, Scan, Snapshot
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace, TransactionScan
 
 _Source: TypeAlias = TransactionCore | TransactionKeySpace | TransactionScan | Scan | Snapshot
 

@@ -15,23 +15,17 @@ from libc.stdint cimport uint16_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
-from phantomdb.core._ext.storage.cursors.cursor cimport VersionRef, compare_keys
-from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
-from phantomdb.core._ext.storage.engine.engine cimport Engine, is_inherited
-from phantomdb.core._ext.storage.guard cimport guard_enter, guard_exit
-from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.engine.keyspace cimport Reader, load_value, read_key
-from phantomdb.core._ext.support.platform cimport get_u64, put_u16, put_u32, put_u64
-from phantomdb.core._ext.storage.engine.routed cimport routes_key, routing_of
-from phantomdb.core._ext.storage.shards cimport TABLES_PREFIX
-from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionKeySpace, TransactionScan
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_cursor, write_set_get
-from phantomdb.core._ext.storage.tree.view cimport view_get
-from phantomdb.core._ext.codec.record cimport Record, ValueBytes, record_get, record_open, record_put
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_free, buffer_init
+from phantomdb.core._ext.storage.cursors cimport VersionRef, compare_keys
+from phantomdb.core._ext.storage.engine cimport (Engine, Reader, Row, Scan, is_inherited, load_value, read_key,
+                                                 routes_key, routing_of)
+from phantomdb.core._ext.storage cimport TABLES_PREFIX, guard_enter, guard_exit, key_hash
+from phantomdb.core._ext.codec cimport (PREFIX_BYTES, Buffer, Record, ValueBytes, buffer_free, buffer_init, record_get,
+                                        record_open, record_put)
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, checked, fail, get_u64, put_u16, put_u32, put_u64
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, TransactionKeySpace, TransactionScan
+from phantomdb.core._ext.storage.concurrency cimport write_set_cursor, write_set_get
+from phantomdb.core._ext.storage.tree cimport view_get
 
 cdef enum:
     AHEAD_BYTES = 256 << 10          # of the values that come from groups together with one that is asked for

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Iterable
 from typing import final
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.storage.engine.scan import Scan
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.core._ext.storage.engine import Scan
 from phantomdb.query._ext.rows.row_format import RowFormat
 
 @final

@@ -9,15 +9,11 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 
-from .row_format cimport RowFormat, RowValues, row_values_free, row_values_init
-from .sorted_entries cimport key_order
-from phantomdb.core._ext.storage.cursors.cursor cimport compare_keys
-from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec, key_append, key_append_null
-from phantomdb.core._ext.codec.record cimport ValueBytes
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
+from phantomdb.core._ext.storage.cursors cimport compare_keys
+from phantomdb.core._ext.storage.engine cimport Row, Scan
+from phantomdb.core._ext.codec cimport (PREFIX_BYTES, Buffer, KeyCodec, ValueBytes, buffer_append, buffer_free,
+                                        buffer_init, key_append, key_append_null)
+from phantomdb.core._ext.support cimport checked
 
 cdef enum:
     ZONE_ROWS = 128

@@ -1,12 +1,11 @@
 """The keys that a transaction has written or deleted: the rows in which its view differs from its snapshot."""
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.cursors.cursor cimport Cursor, compare_keys
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.concurrency.own_rows cimport own_rows_cursor
-from phantomdb.core._ext.support.status cimport raise_status
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from .row_reader cimport ROWS_PREFIX
+from phantomdb.core._ext.storage.cursors cimport Cursor, compare_keys
+from phantomdb.core._ext.codec cimport PREFIX_BYTES
+from phantomdb.core._ext.storage.concurrency cimport own_rows_cursor
+from phantomdb.core._ext.support cimport raise_status
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
 
 
 def own_keys(TransactionCore core not None, bytes start not None, bytes stop not None, size_t most):

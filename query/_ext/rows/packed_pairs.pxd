@@ -1,7 +1,7 @@
 # Pairs of key and value in one buffer: (size of the key, size of the value, key, value), with sizes of 32 bits.
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.core._ext.codec cimport Buffer
 
 cdef class PackedPairs:
     cdef Buffer bytes

@@ -6,11 +6,9 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memcpy
 
-from phantomdb.core._ext.storage.cursors.cursor cimport compare_keys
-from phantomdb.core._ext.codec.keys cimport MAX_VALUE_BYTES
-from phantomdb.core._ext.support.platform cimport get_u32, put_u32
-from phantomdb.core._ext.support.status cimport NO_OFFSET, TOO_LARGE, fail, raise_status
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
+from phantomdb.core._ext.storage.cursors cimport compare_keys
+from phantomdb.core._ext.codec cimport MAX_VALUE_BYTES, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
+from phantomdb.core._ext.support cimport NO_OFFSET, TOO_LARGE, fail, get_u32, put_u32, raise_status
 
 cdef enum:
     HEAD_BYTES = 8

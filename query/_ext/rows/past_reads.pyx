@@ -2,8 +2,7 @@
 cimport cython
 from libc.stdint cimport uint64_t
 
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from .row_operators cimport Execution, Operator, pull, start
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
 
 
 @cython.final

@@ -2,7 +2,7 @@
 from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.core._ext.codec cimport Buffer
 
 cdef class EntryBatch:
     cdef Buffer bytes                # key, value, key, value ...; the keys lack the prefix of the list

@@ -19,19 +19,16 @@ from libc.stddef cimport size_t
 from collections import OrderedDict
 from threading import Lock
 
-from .row_reader cimport ROWS_PREFIX, _Rows
-from phantomdb.core._ext.storage.cursors.cursor cimport Cursor, RangeTombstone
-from phantomdb.core._ext.storage.engine.scan cimport Row
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.storage.sstable.cache cimport cache_charge
-from phantomdb.core._ext.support.status cimport raise_status
-from phantomdb.core._ext.storage.concurrency.own_rows cimport own_rows_cursor
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_count, write_set_tombstones
-from phantomdb.core._ext.codec.scalars cimport buffer_append, buffer_free, buffer_init
+from phantomdb.core._ext.storage.cursors cimport Cursor, RangeTombstone
+from phantomdb.core._ext.storage.engine cimport Engine, Row
+from phantomdb.core._ext.storage.sstable cimport cache_charge
+from phantomdb.core._ext.support cimport raise_status
+from phantomdb.core._ext.storage.concurrency cimport own_rows_cursor, write_set_count, write_set_tombstones
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.codec cimport buffer_append, buffer_free, buffer_init
 
-from phantomdb.core._ext.support.budget import charged_to
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.support import charged_to
+from phantomdb.core._ext.storage.engine import KeySpace
 
 cdef enum:
     PIECE_ENTRIES = 1024

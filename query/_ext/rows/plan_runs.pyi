@@ -3,10 +3,10 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.query._ext.rows.change_counts import ChangeCounts
 from phantomdb.query._ext.rows.row_operators import RowProgram
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.executors.rows.executor import RowPlan
 from phantomdb.query.planning.variants import Deciding
 from phantomdb.query.tables.rows import RowTransaction

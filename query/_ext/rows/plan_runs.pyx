@@ -1,13 +1,9 @@
 """The work that each run of a prepared query repeats around its RowProgram, without Python's interpreter."""
 from libc.math cimport INFINITY
 
-from .change_counts cimport ChangeCounts
-from .row_operators cimport RowProgram
-from phantomdb.core._ext.support.work_limit cimport is_inline
+from phantomdb.core._ext.support cimport is_inline
 
-from phantomdb.core._ext.support.giving_up import GiveUp as _GiveUp, WouldBlock as _WouldBlock
-from .row_operators import TooManyRows
-from .row_reader import STALE
+from phantomdb.core._ext.support import GiveUp as _GiveUp, WouldBlock as _WouldBlock
 
 cdef enum:
     MOST_PASSED = 63                 # inline runs that are not tried after one has given up

@@ -10,9 +10,8 @@ from cpython.pythread cimport PyThread_get_thread_ident
 from cpython.sequence cimport PySequence_Fast_ITEMS
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
-from ..values.row_expressions cimport RowExpression
-from .rows_fields cimport RowsFields
-from phantomdb.core._ext.support.work_limit cimport require_thread
+from phantomdb.query._ext.values cimport RowExpression
+from phantomdb.core._ext.support cimport require_thread
 
 from functools import partial
 

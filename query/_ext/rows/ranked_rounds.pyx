@@ -1,8 +1,6 @@
 """The rows of a ranking for a reader that may need any number of them, as SKIP LOCKED does."""
 cimport cython
 
-from .row_operators cimport Execution, Operator, pick, pull, start
-
 cdef enum:
     ROUND_GROWTH = 4
 

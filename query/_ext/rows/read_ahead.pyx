@@ -6,8 +6,7 @@ It takes a batch of outer rows, and rehearses the inner reads for all of them, s
 cimport cython
 from libc.stdint cimport uint64_t
 
-from phantomdb.core._ext.storage.engine.routed cimport routing_of
-from .row_operators cimport Execution, Operator, pick, pull, restore, start
+from phantomdb.core._ext.storage.engine cimport routing_of
 
 cdef enum:
     MOST_ROWS = 1024

@@ -10,13 +10,10 @@ from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
 from itertools import islice
 
-from ..values.row_expressions cimport RowExpression, computed
-from .row_operators cimport Execution, Operator, as_key, passes, pick, pull, restore, start, values_of
-from .spilling.holding cimport Holding, size_of
-from .spilling.keyed cimport DiskTable, KeyCounts, KeyedSpool
-from .spilling.sorter cimport Sorter, precedes
-from .spilling.spool cimport Spool, new_spool
-from phantomdb.core._ext.support.work_limit cimport admitted
+from phantomdb.query._ext.values cimport RowExpression, computed
+from phantomdb.query._ext.rows.spilling cimport (DiskTable, Holding, KeyCounts, KeyedSpool, Sorter, Spool, new_spool,
+                                                 precedes, size_of)
+from phantomdb.core._ext.support cimport admitted
 
 # What an aggregate does with the values of a group.
 COUNT_ROWS, COUNT, ADD, LEAST, GREATEST, GATHER, CALL, KEEP = range(8)

@@ -2,10 +2,8 @@
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec
-from phantomdb.core._ext.codec.record cimport RecordCodec, ValueBytes
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.core._ext.storage.engine cimport Row, Scan
+from phantomdb.core._ext.codec cimport Buffer, KeyCodec, RecordCodec, ValueBytes
 
 cdef enum:
     FEW_VALUES = 32

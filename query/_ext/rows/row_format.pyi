@@ -3,9 +3,8 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Self
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.codec.record import RecordCodec
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.codec import KeyCodec, RecordCodec
+from phantomdb.core._ext.storage.transactions import TransactionCore
 
 class RowFormat:
     """The rows of one definition of a table, which has `count` columns. `key_positions`: in the row, for each part of

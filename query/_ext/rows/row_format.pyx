@@ -13,17 +13,13 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec, key_append, key_append_null, key_read
-from phantomdb.core._ext.codec.record cimport (FIELD_MISSING, FIELD_NULL, Record, RecordCodec, ValueBytes, record_get,
-                                               record_open, record_put, row_values, value_to_python)
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, int_put
-from .large_values cimport TAG_BYTES, LargeValues, UnreadValue, has_tag, is_unread, read_unread
-from .row_reader cimport ROWS_PREFIX, _Rows
-from .sorted_entries cimport ENTRIES_BYTES, Entry, last_entry, put_sorted
+from phantomdb.core._ext.codec cimport (FIELD_MISSING, FIELD_NULL, PREFIX_BYTES, Buffer, KeyCodec, Record, RecordCodec,
+                                        ValueBytes, buffer_append, buffer_free, buffer_init, int_put, key_append,
+                                        key_append_null, key_read, record_get, record_open, record_put, row_values,
+                                        value_to_python)
+from phantomdb.core._ext.storage.engine cimport Row, Scan
+from phantomdb.core._ext.support cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
 
 cdef enum:
     STACK_BYTES = 512

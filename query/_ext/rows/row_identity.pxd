@@ -8,7 +8,7 @@
 from libc.stdint cimport uint8_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.support.platform cimport get_u64
+from phantomdb.core._ext.support cimport get_u64
 
 cdef inline uint64_t rotated(uint64_t word, int bits) noexcept nogil:
     return word << bits | word >> (64 - bits)

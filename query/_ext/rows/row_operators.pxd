@@ -2,9 +2,9 @@
 cimport cython
 from libc.stdint cimport int64_t, uint64_t
 
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from ..values.row_expressions cimport EvaluationContext
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.query._ext.values cimport EvaluationContext
 
 @cython.final
 cdef class Execution:                # one run of a RowProgram

@@ -3,9 +3,9 @@
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, Final, TypeAlias
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.transactions import TransactionCore
+from phantomdb.query._ext.values import EvaluationContext, RowExpression
 
 _Consume: TypeAlias = Callable[[Iterable[tuple[Any, ...]]], object]  # takes the rows while they are computed
 

@@ -23,14 +23,11 @@ from cpython.ref cimport Py_INCREF, Py_REFCNT, Py_XDECREF
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE, PyTuple_New, PyTuple_SET_ITEM
 from libc.stdint cimport int64_t, uint64_t
 
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.support.platform cimport monotonic_ns
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from ..values.row_expressions cimport EvaluationContext, RowExpression
-from .row_reader cimport is_current, items_of
-from .spilling.spool cimport Spool, new_spool
-from phantomdb.core._ext.support.work_limit cimport require_thread
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.support cimport checked, monotonic_ns, require_thread
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.query._ext.values cimport EvaluationContext, RowExpression
+from phantomdb.query._ext.rows.spilling cimport Spool, new_spool
 
 
 cdef enum:

@@ -4,13 +4,10 @@ from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionScan
-from ..values.field_path cimport FieldPath
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec
-from phantomdb.core._ext.codec.record cimport RecordCodec
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.core._ext.storage.engine cimport Engine, Row, Scan
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, TransactionScan
+from phantomdb.query._ext.values cimport FieldPath
+from phantomdb.core._ext.codec cimport Buffer, KeyCodec, RecordCodec
 
 cdef enum:
     ROWS_PREFIX = 0x74               # query/tables/layout.py has the same

@@ -3,11 +3,10 @@
 from collections.abc import Callable, Sequence
 from typing import Any, Final, Self
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.codec.record import RecordCodec
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.query._ext.values.field_path import FieldPath
+from phantomdb.core._ext.codec import KeyCodec, RecordCodec
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.transactions import TransactionCore
+from phantomdb.query._ext.values import FieldPath
 
 FROM_KEY: Final[int]
 FROM_RECORD: Final[int]

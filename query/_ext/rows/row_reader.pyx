@@ -21,31 +21,22 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcmp, memcpy
 
-from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_POINTER
-from phantomdb.core._ext.storage.cursors.cursor cimport VersionRef
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.storage.guard cimport guard_enter, guard_exit
-from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
-from phantomdb.core._ext.codec.keys cimport Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES, key_too_long
-from phantomdb.core._ext.support.platform cimport load_ptr
-from phantomdb.core._ext.storage.engine.routed cimport routes_key, routing_of
-from phantomdb.core._ext.storage.engine.scan cimport Row, Scan, open_scan
-from phantomdb.core._ext.support.status cimport BUSY, CORRUPTION, NO_OFFSET, checked, fail, raise_status
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, scan_within
-from phantomdb.core._ext.storage.value_log.values cimport ValuePointer, value_log_read
-from phantomdb.core._ext.storage.shards cimport Sharding
-from phantomdb.core._ext.storage.tree.view cimport View, view_get, view_prefetch
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_get
-from ..values.field_path cimport FIELD_OTHER, FieldPath, path_find
-from ..values.field_path import FieldMismatch
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec, KeyColumn, key_append_object, key_read
-from phantomdb.core._ext.codec.key_values cimport KeyReader, read_int
-from phantomdb.core._ext.codec.record cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, Record, RecordCodec, record_get,
-                                               record_open, value_to_python)
-from phantomdb.core._ext.codec.scalars cimport (VALUE_INT, Buffer, buffer_append, buffer_free, buffer_init,
-                                                buffer_reserve, int_get)
-from .large_values cimport TAG_BYTES, LargeValues, has_tag, tag_field, tags_size
-from .undecoded cimport copied, undecoded
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_POINTER
+from phantomdb.core._ext.storage.cursors cimport VersionRef
+from phantomdb.core._ext.storage.engine cimport Engine, Row, Scan, open_scan, routes_key, routing_of
+from phantomdb.core._ext.storage cimport Sharding, guard_enter, guard_exit, key_hash, prefix_of_hash
+from phantomdb.core._ext.codec cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, MAX_KEY_BYTES, MAX_VALUE_BYTES,
+                                        PREFIX_BYTES, VALUE_INT, Buffer, Key, KeyCodec, KeyColumn, KeyReader, Record,
+                                        RecordCodec, buffer_append, buffer_free, buffer_init, buffer_reserve, int_get,
+                                        key_append_object, key_read, key_too_long, read_int, record_get, record_open,
+                                        value_to_python)
+from phantomdb.core._ext.support cimport BUSY, CORRUPTION, NO_OFFSET, checked, fail, load_ptr, raise_status
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, scan_within
+from phantomdb.core._ext.storage.value_log cimport ValuePointer, value_log_read
+from phantomdb.core._ext.storage.tree cimport View, view_get, view_prefetch
+from phantomdb.core._ext.storage.concurrency cimport write_set_get
+from phantomdb.query._ext.values cimport FIELD_OTHER, FieldPath, path_find
+from phantomdb.query._ext.values import FieldMismatch
 
 FROM_KEY = ROW_FROM_KEY
 FROM_RECORD = ROW_FROM_RECORD

@@ -3,11 +3,11 @@
 from collections.abc import Iterable
 from typing import Any
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.query._ext.rows.row_operators import Operator
 from phantomdb.query._ext.rows.row_reader import RowReader
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.query._ext.values import RowExpression
 
 class PointRead(Operator):
     """The row of a table whose key has the values of `key`, at `base` of the frame, if all `tests` are true.

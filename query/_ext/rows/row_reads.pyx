@@ -10,22 +10,16 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from ..values.field_path import FieldMismatch
+from phantomdb.query._ext.values import FieldMismatch
 
-from phantomdb.core._ext.codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
-from phantomdb.core._ext.storage.engine.keyspace cimport KeySpace
-from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
-from phantomdb.core._ext.storage.engine.speculative cimport is_speculative
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_count
-from phantomdb.core._ext.codec.key_tuple cimport KEY_NULL_FIRST, KeyCodec, KeyColumn, key_read
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
-from .large_values cimport size_with_values
-from ..values.row_expressions cimport RowExpression
-from .row_operators cimport Execution, Operator, fill, passes, values_of
-from .row_reader cimport GROUP_ROWS, ROW_STACK_BYTES, ROWS_PREFIX, RowReader, _RowKeys, _Rows, items_of
-from .spilling.holding cimport Holding, size_of
+from phantomdb.core._ext.codec cimport (KEY_NULL_FIRST, MAX_KEY_BYTES, PREFIX_BYTES, Buffer, KeyCodec, KeyColumn,
+                                        buffer_append, buffer_free, buffer_init, key_read)
+from phantomdb.core._ext.storage.engine cimport KeySpace, Row, Scan, is_speculative
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, checked, fail
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.concurrency cimport write_set_count
+from phantomdb.query._ext.values cimport RowExpression
+from phantomdb.query._ext.rows.spilling cimport Holding, size_of
 
 cdef enum:
     READ_STACK_BYTES = 256

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.query._ext.values import RowExpression
 
 class TransactionTime(RowExpression):
     """The start of the transaction. `context` gives the statement's context; if it gives None, `function` is called."""

@@ -4,7 +4,7 @@
 """
 cimport cython
 
-from ..values.row_expressions cimport RowExpression
+from phantomdb.query._ext.values cimport RowExpression
 
 
 @cython.final

@@ -1,6 +1,5 @@
 # The base of RowTransaction; see rows_fields.pyx.
-from phantomdb.core._ext.storage.transactions.key_transaction cimport KeyTransactionFields
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions cimport KeyTransactionFields, TransactionCore, TransactionKeySpace
 
 cdef class RowsFields:
     cdef readonly KeyTransactionFields transaction

@@ -4,7 +4,7 @@ import datetime
 from collections.abc import Callable, Iterable
 from weakref import ref
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.sequences import SequenceStore

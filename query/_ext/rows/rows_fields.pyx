@@ -3,14 +3,11 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.weakref cimport PyWeakref_NewRef
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.storage.transactions.lock_owners cimport HolderFields
-from phantomdb.core._ext.storage.concurrency.read_set cimport read_set_begin_range
-from phantomdb.core._ext.support.status cimport raise_status
-from phantomdb.core._ext.storage.transactions.transaction cimport (TRANSACTION_OPEN, TransactionCore,
-                                                                   TransactionKeySpace, is_holding, is_pessimistic)
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_mark
-from .row_reader cimport ROWS_PREFIX, remember
+from phantomdb.core._ext.storage cimport key_hash
+from phantomdb.core._ext.storage.transactions cimport (TRANSACTION_OPEN, HolderFields, TransactionCore,
+                                                       TransactionKeySpace, is_holding, is_pessimistic)
+from phantomdb.core._ext.storage.concurrency cimport read_set_begin_range, write_set_mark
+from phantomdb.core._ext.support cimport raise_status
 
 cdef enum:
     CATALOG_PREFIX = 0x63            # query/catalog/keys.py has the same

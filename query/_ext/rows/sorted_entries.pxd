@@ -2,8 +2,8 @@
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.codec cimport Buffer
 
 cdef enum:
     ENTRIES_BYTES = 4194304          # of entries that are sorted at once

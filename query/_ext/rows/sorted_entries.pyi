@@ -2,7 +2,7 @@
 
 from typing import final
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions import TransactionCore
 
 @final
 class SortedEntries:

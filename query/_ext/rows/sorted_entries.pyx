@@ -3,12 +3,9 @@ cimport cython
 from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memcmp, memcpy, memset
 
-from phantomdb.core._ext.storage.cursors.cursor cimport compare_keys
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_PUT
-from phantomdb.core._ext.codec.scalars cimport buffer_append, buffer_byte, buffer_free, buffer_init
-from .row_reader cimport ROWS_PREFIX, read_own
-from .writes cimport WrittenKeys, add, is_taken
+from phantomdb.core._ext.storage.cursors cimport compare_keys
+from phantomdb.core._ext.codec cimport PREFIX_BYTES, buffer_append, buffer_byte, buffer_free, buffer_init
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_PUT
 
 cdef enum:
     ENTRY_STACK_BYTES = 512

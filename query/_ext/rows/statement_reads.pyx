@@ -12,17 +12,15 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, realloc
 from libc.string cimport memset
 
-from phantomdb.core._ext.storage.cursors.cursor cimport Cursor, VersionRef, compare_keys
-from phantomdb.core._ext.storage.cursors.gaps cimport Gaps, gaps_free
-from phantomdb.core._ext.storage.engine.engine cimport is_inherited
-from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE
-from phantomdb.core._ext.support.status cimport checked, raise_status
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, is_holding
-from phantomdb.core._ext.storage.concurrency.write_set cimport (WRITE_SET_LINEAR_OPERATIONS, WRITE_SET_OPERATION_BYTES,
-                                                                Undone, WriteSet, undone_interval, write_set_count,
-                                                                write_set_cursor, write_set_get, write_set_mark)
-from .row_operators cimport Execution, Operator, pull, start
+from phantomdb.core._ext.storage.cursors cimport Cursor, Gaps, VersionRef, compare_keys, gaps_free
+from phantomdb.core._ext.storage.engine cimport is_inherited
+from phantomdb.core._ext.storage cimport key_hash
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE
+from phantomdb.core._ext.support cimport checked, raise_status
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, is_holding
+from phantomdb.core._ext.storage.concurrency cimport (WRITE_SET_LINEAR_OPERATIONS, WRITE_SET_OPERATION_BYTES, Undone,
+                                                      WriteSet, undone_interval, write_set_count, write_set_cursor,
+                                                      write_set_get, write_set_mark)
 
 
 def is_deleted_since(TransactionCore core not None, bytes key not None, uint64_t mark):

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.query._ext.values import RowExpression
 
 def copied(value: object) -> object:
     """The value with new dicts and lists, so that a program may change it."""

@@ -10,15 +10,12 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t
 
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.codec.document cimport (Container, container_find, container_open, container_piece,
-                                                 document_members)
-from phantomdb.core._ext.codec.numeric cimport Numeric, stored_numeric
-from phantomdb.core._ext.codec.objects cimport json_null, text_utf8
-from phantomdb.core._ext.codec.record cimport value_to_python
-from phantomdb.core._ext.codec.scalars cimport VALUE_ARRAY, VALUE_DECIMAL, VALUE_JSON, is_scalar
-from ..values.row_expressions cimport RowExpression
-from .spilling.holding cimport size_of
+from phantomdb.core._ext.support cimport checked
+from phantomdb.core._ext.codec cimport (VALUE_ARRAY, VALUE_DECIMAL, VALUE_JSON, Container, Numeric, container_find,
+                                        container_open, container_piece, document_members, is_scalar, json_null,
+                                        stored_numeric, text_utf8, value_to_python)
+from phantomdb.query._ext.values cimport RowExpression
+from phantomdb.query._ext.rows.spilling cimport size_of
 
 cdef enum:                           # what a step into a document meets
     FOUND, ABSENT, UNUSUAL

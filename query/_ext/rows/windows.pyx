@@ -7,9 +7,8 @@ partition is spooled, so a partition may be larger than memory.
 cimport cython
 from cpython.object cimport Py_NE, PyObject_RichCompareBool
 
-from ..support.call_checks cimport after_call
-from .spilling.sorter cimport Sorter
-from .spilling.spool cimport Spool, new_spool
+from phantomdb.query._ext.support cimport after_call
+from phantomdb.query._ext.rows.spilling cimport Sorter, Spool, new_spool
 
 from bisect import bisect_left, bisect_right
 from itertools import chain, islice

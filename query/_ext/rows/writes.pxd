@@ -2,7 +2,7 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
 
 # Hashes of the keys that one call has written. Looking up a key in a transaction's writes requires an index over them.
 # A call that began with an empty write set can avoid that: a key whose hash is not here has not been written.

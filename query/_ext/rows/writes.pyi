@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.query.execution.session_state import Commits, SessionState
 
 _T = TypeVar("_T")

@@ -5,13 +5,12 @@ from libc.stdint cimport uint8_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
-from phantomdb.core._ext.codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES, key_too_long
-from phantomdb.core._ext.support.status cimport raise_status
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_add
-from .row_reader cimport is_current, read_committed, read_own, remember
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage cimport key_hash, prefix_of_hash
+from phantomdb.core._ext.codec cimport MAX_KEY_BYTES, PREFIX_BYTES, key_too_long
+from phantomdb.core._ext.support cimport raise_status
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.storage.concurrency cimport write_set_add
 
 cdef enum:
     FIRST_SLOT_COUNT = 64            # a power of two

@@ -6,8 +6,6 @@ also counted by itself if a program's Python has sent it, as an App's function d
 from cpython.pythread cimport PyThread_get_thread_ident
 from cpython.time cimport perf_counter, time
 
-from .statement_statistics cimport BackendFields, HistoryFields, StatementStatistics
-
 cdef enum:
     KEPT_CHARACTERS = 4096
 

@@ -1,6 +1,5 @@
 # The fields that each direct run reads; see session_fields.pyx.
-from ..rows.rows_fields cimport RowsFields
-from .statement_statistics cimport BackendFields
+from phantomdb.query._ext.rows cimport RowsFields
 
 cdef class SettingsFields:
     cdef public object values, default_isolation, only_executor, statement_timeout_s

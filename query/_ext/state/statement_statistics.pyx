@@ -10,7 +10,7 @@ from cpython.pythread cimport PyThread_get_thread_ident
 from cpython.time cimport perf_counter
 from libc.math cimport INFINITY
 
-from phantomdb.core._ext.support.platform cimport coarse_unix_ms, monotonic_ns
+from phantomdb.core._ext.support cimport coarse_unix_ms, monotonic_ns
 
 cdef dict unclaimed                  # a fast statement of a thread that is in it is noted in full
 from phantomdb.core.support.traffic import unclaimed

@@ -12,7 +12,7 @@ from cpython.pythread cimport PyThread_get_thread_ident
 from cpython.ref cimport PyObject
 from libc.stdint cimport uint64_t
 
-from phantomdb.core._ext.support.platform cimport coarse_unix_ms, monotonic_ns
+from phantomdb.core._ext.support cimport coarse_unix_ms, monotonic_ns
 
 import sys
 from contextvars import ContextVar
@@ -20,7 +20,7 @@ from contextvars import ContextVar
 from phantomdb.core.support.system import own_clock
 from phantomdb.query.support.watchdog import threads, watch
 
-from phantomdb.core._ext.support.giving_up import GiveUp
+from phantomdb.core._ext.support import GiveUp
 
 cdef extern from "Python.h":
     """

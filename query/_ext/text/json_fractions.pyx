@@ -1,5 +1,5 @@
 """Finds the numbers of a JSON text that a double may not hold, at the speed of a scan."""
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
+from phantomdb.core._ext.codec cimport Buffer, buffer_append, buffer_free, buffer_init
 
 cdef enum:
     DOUBLE_DIGITS = 15               # that a double always keeps

@@ -1,5 +1,5 @@
 # Reads usual JSON texts. Each function returns a negative number for any other, and leaves `out` in some state.
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.core._ext.codec cimport Buffer
 
 # Appends the document (values/document.pyx) that the text means. `ends` is room to work in.
 cdef int text_to_document(const char *text, size_t size, Buffer *out, Buffer *ends) noexcept nogil

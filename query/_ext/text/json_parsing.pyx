@@ -6,12 +6,11 @@ occurs twice, a number with an exponent or many digits, minus zero, a surrogate,
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.support.platform cimport get_u32
-from phantomdb.core._ext.codec.document cimport MAX_DOCUMENT_DEPTH, container_finish, document_to_python, piece_end
-from phantomdb.core._ext.codec.objects cimport text_utf8
-from phantomdb.core._ext.codec.scalars cimport (VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_INT, VALUE_JSON,
-                                                VALUE_NULL, VALUE_TEXT, Buffer, buffer_append, buffer_byte, buffer_free,
-                                                buffer_init, int_append, number_parse)
+from phantomdb.core._ext.support cimport get_u32
+from phantomdb.core._ext.codec cimport (MAX_DOCUMENT_DEPTH, VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_INT,
+                                        VALUE_JSON, VALUE_NULL, VALUE_TEXT, Buffer, buffer_append, buffer_byte,
+                                        buffer_free, buffer_init, container_finish, document_to_python, int_append,
+                                        number_parse, piece_end, text_utf8)
 
 cdef enum:
     UNUSUAL = -1

@@ -1,5 +1,5 @@
 # Steps through the parts of a json text, and writes its scalars.
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.core._ext.codec cimport Buffer
 
 cdef enum:
     MARK_START = 1

@@ -14,11 +14,11 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memchr, memcmp
 
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.codec.document cimport MAX_DOCUMENT_DEPTH, Container, container_open, container_piece
-from phantomdb.core._ext.codec.scalars cimport (VALUE_BOOL, VALUE_DECIMAL, VALUE_INT, VALUE_JSON, VALUE_NULL,
-                                                VALUE_TEXT, buffer_append, buffer_byte, buffer_free, buffer_init,
-                                                buffer_reserve, digits_append, int_get, is_scalar, is_utf8, number_text)
+from phantomdb.core._ext.support cimport checked
+from phantomdb.core._ext.codec cimport (MAX_DOCUMENT_DEPTH, VALUE_BOOL, VALUE_DECIMAL, VALUE_INT, VALUE_JSON,
+                                        VALUE_NULL, VALUE_TEXT, Container, buffer_append, buffer_byte, buffer_free,
+                                        buffer_init, buffer_reserve, container_open, container_piece, digits_append,
+                                        int_get, is_scalar, is_utf8, number_text)
 
 from json.decoder import scanstring
 

@@ -10,19 +10,15 @@ from libc.stddef cimport size_t
 from libc.stdio cimport snprintf
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.codec.keys cimport Input, input_close, input_open
-from phantomdb.core._ext.support.platform cimport get_u64
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
-from phantomdb.core._ext.codec.document cimport (Container, DOCUMENT_KIND_MASK, MAX_DOCUMENT_DEPTH, container_open,
-                                                 container_piece)
-from phantomdb.core._ext.codec.objects cimport float_parse
-from phantomdb.core._ext.codec.scalars cimport (BSON_TIMESTAMP_BYTES, Buffer, DAY_MICROSECONDS, DECIMAL_INFINITY,
-                                                DECIMAL_MINUS_INFINITY, DECIMAL_NEGATIVE, DECIMAL_POSITIVE, Number,
-                                                Span, VALUE_ARRAY, VALUE_BOOL, VALUE_BSON_TIMESTAMP, VALUE_DATE,
-                                                VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_INTERVAL, VALUE_JSON,
-                                                VALUE_MAX_KEY, VALUE_MIN_KEY, VALUE_NULL, VALUE_TIMESTAMPTZ,
-                                                buffer_free, buffer_init, digits_append, float_get, int_get, is_scalar,
-                                                number_get, number_parse, number_text, span_get)
+from phantomdb.core._ext.codec cimport (BSON_TIMESTAMP_BYTES, DAY_MICROSECONDS, DECIMAL_INFINITY,
+                                        DECIMAL_MINUS_INFINITY, DECIMAL_NEGATIVE, DECIMAL_POSITIVE, DOCUMENT_KIND_MASK,
+                                        MAX_DOCUMENT_DEPTH, VALUE_ARRAY, VALUE_BOOL, VALUE_BSON_TIMESTAMP, VALUE_DATE,
+                                        VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_INTERVAL, VALUE_JSON,
+                                        VALUE_MAX_KEY, VALUE_MIN_KEY, VALUE_NULL, VALUE_TIMESTAMPTZ, Buffer, Container,
+                                        Input, Number, Span, buffer_free, buffer_init, container_open, container_piece,
+                                        digits_append, float_get, float_parse, input_close, input_open, int_get,
+                                        is_scalar, number_get, number_parse, number_text, span_get)
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, fail, get_u64, raise_status
 
 cdef enum:
     STACK_DIGITS = 128

@@ -2,7 +2,7 @@
 from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.core._ext.codec cimport Buffer
 
 cdef enum:
     FIELD_OTHER = 3                  # extends FieldState of record.pxd: the value has another kind

@@ -11,15 +11,12 @@ from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 
-from phantomdb.core._ext.support.platform cimport get_u64
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, fail
-from phantomdb.core._ext.codec.document cimport Container, container_find, container_open, container_piece
-from phantomdb.core._ext.codec.objects cimport text_utf8
-from phantomdb.core._ext.codec.record cimport FIELD_NULL, FIELD_VALUE
-from phantomdb.core._ext.codec.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_SCALE_BIAS, Number, VALUE_ANY,
-                                                VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT,
-                                                VALUE_JSON, VALUE_NULL, buffer_byte, buffer_free, buffer_init, fits_32,
-                                                float_append, int_append, int_get, int_size, is_scalar, number_get)
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, fail, get_u64
+from phantomdb.core._ext.codec cimport (DECIMAL_NEGATIVE, DECIMAL_SCALE_BIAS, FIELD_NULL, FIELD_VALUE, VALUE_ANY,
+                                        VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_JSON,
+                                        VALUE_NULL, Buffer, Container, Number, buffer_byte, buffer_free, buffer_init,
+                                        container_find, container_open, container_piece, fits_32, float_append,
+                                        int_append, int_get, int_size, is_scalar, number_get, text_utf8)
 
 cdef enum:
     FLOAT_DIGITS = 15                # the most digits of a decimal that survive a round trip through a float

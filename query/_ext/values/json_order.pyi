@@ -2,7 +2,7 @@
 
 from typing import final
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
+from phantomdb.core._ext.codec import KeyCodec
 
 @final
 class JsonOrder:

@@ -10,10 +10,9 @@ cimport cython
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t
 
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec
-from phantomdb.core._ext.codec.scalars cimport (VALUE_DECIMAL, Buffer, buffer_append, buffer_byte, buffer_free,
-                                                buffer_init, buffer_reserve)
+from phantomdb.core._ext.support cimport checked
+from phantomdb.core._ext.codec cimport (VALUE_DECIMAL, Buffer, KeyCodec, buffer_append, buffer_byte, buffer_free,
+                                        buffer_init, buffer_reserve)
 
 cdef extern from "Python.h":
     int Py_EnterRecursiveCall(const char *where) except *

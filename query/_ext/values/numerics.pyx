@@ -16,17 +16,14 @@ from libc.stdint cimport uint64_t
 from libc.stdlib cimport atoll
 from libc.string cimport memcpy
 
-from ..support.call_checks cimport after_call
-from .row_expressions cimport Constant, RowExpression
-from phantomdb.core._ext.support.work_limit cimport admitted
-from phantomdb.core._ext.codec.numeric cimport NARROW_DIGITS, Numeric, int128, narrow
+from phantomdb.query._ext.support cimport after_call
+from phantomdb.core._ext.support cimport admitted
+from phantomdb.core._ext.codec cimport NARROW_DIGITS, Numeric, int128, narrow
 
 import decimal
 
 from phantomdb.query.errors import (DivisionByZero, FeatureNotSupported, InvalidTextRepresentation,
                                     NumericValueOutOfRange)
-
-from .row_expressions import number_comparison, numbers_compare
 
 cdef extern from *:
     bint PyUnicode_IS_ASCII(object text) noexcept

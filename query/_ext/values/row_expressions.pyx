@@ -16,8 +16,8 @@ from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE, PyTuple_New, PyTu
 from libc.math cimport isfinite
 from libc.stdlib cimport calloc, free
 
-from ..support.call_checks cimport after_call
-from phantomdb.core._ext.support.work_limit cimport admitted
+from phantomdb.query._ext.support cimport after_call
+from phantomdb.core._ext.support cimport admitted
 
 from decimal import Decimal
 from functools import partial

@@ -8,7 +8,7 @@ from cpython.datetime cimport (date, datetime, datetime_day, datetime_hour, date
                                timedelta_seconds)
 from cpython.unicode cimport PyUnicode_DecodeASCII
 
-from phantomdb.core._ext.codec.scalars cimport DAY_MICROSECONDS, Civil, civil_from_days, days_from_civil
+from phantomdb.core._ext.codec cimport DAY_MICROSECONDS, Civil, civil_from_days, days_from_civil
 
 import_datetime()
 

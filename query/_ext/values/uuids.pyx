@@ -2,8 +2,7 @@
 from cpython.unicode cimport PyUnicode_DecodeASCII
 from libc.string cimport memcpy, memset
 
-from phantomdb.core._ext.codec.objects cimport scalar_to_python
-from phantomdb.core._ext.codec.scalars cimport UUID_BYTES, VALUE_UUID
+from phantomdb.core._ext.codec cimport UUID_BYTES, VALUE_UUID, scalar_to_python
 
 import os
 

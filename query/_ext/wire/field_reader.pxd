@@ -1,7 +1,7 @@
 # Values as PostgreSQL's clients send them; see field_reader.pyx.
 cimport cython
 
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.core._ext.codec cimport Buffer
 
 @cython.final
 cdef class FieldReader:

@@ -12,14 +12,12 @@ from cpython.unicode cimport PyUnicode_DecodeUTF8
 from libc.stdint cimport int32_t, int64_t, uint8_t
 from libc.string cimport memchr, memcmp, memcpy
 
-from phantomdb.core._ext.support.status cimport checked
-from ..text.json_parsing cimport text_to_document
-from phantomdb.core._ext.codec.document cimport container_finish, piece_end
-from phantomdb.core._ext.codec.record cimport value_append, value_to_python
-from phantomdb.core._ext.codec.scalars cimport (DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, UUID_BYTES, VALUE_ARRAY,
-                                                VALUE_NULL, Buffer, buffer_append, buffer_byte, buffer_free,
-                                                buffer_init, float_append, int_append, is_utf8, number_parse)
-from .fields cimport ANY_SCALE, ARRAY_HEAD_BYTES, EPOCH_DAYS, NEGATIVE_SIGN, fits, is_null_word, load
+from phantomdb.core._ext.support cimport checked
+from phantomdb.query._ext.text cimport text_to_document
+from phantomdb.core._ext.codec cimport (DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, UUID_BYTES, VALUE_ARRAY, VALUE_NULL,
+                                        Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, container_finish,
+                                        float_append, int_append, is_utf8, number_parse, piece_end, value_append,
+                                        value_to_python)
 
 from phantomdb.query.errors import BadFileFormat, CharacterNotInRepertoire, InvalidParameterValue, QueryError
 from phantomdb.query.support.encodings import decoded

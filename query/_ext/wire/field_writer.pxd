@@ -2,7 +2,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from ..rows.arrow.writer cimport ArrowInput
+from phantomdb.query._ext.rows.arrow cimport ArrowInput
 
 @cython.final
 cdef class FieldWriter:

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable
 from datetime import tzinfo
 from typing import Any
 
-from phantomdb.query._ext.rows.arrow.writer import ArrowInput
+from phantomdb.query._ext.rows.arrow import ArrowInput
 from phantomdb.query.loading.formats import FileFormat
 
 # The functions of these codes give bytes.

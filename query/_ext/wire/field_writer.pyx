@@ -19,17 +19,13 @@ from libc.math cimport fabs, llround
 from libc.stdint cimport int32_t, int64_t, uint8_t
 from libc.string cimport memchr, memcmp, memcpy, strlen
 
-from ..rows.arrow.writer cimport ArrowInput
-from phantomdb.core._ext.support.status cimport checked
-from ..text.json_text cimport put_stored_document
-from phantomdb.core._ext.codec.objects cimport scalar_append
-from phantomdb.core._ext.codec.record cimport ValueBytes
-from phantomdb.core._ext.codec.scalars cimport (DAY_MICROSECONDS, UUID_TEXT_BYTES, VALUE_UUID, Buffer, buffer_append,
-                                                buffer_byte, buffer_free, buffer_init, days_from_civil, float_get,
-                                                int_get, moment_text, number_text)
-from ..values.timestamps cimport TIMESTAMP_BYTES, iso_date, iso_moment, iso_timestamp, iso_with_zone
-from .fields cimport (ANY_SCALE, ARRAY_HEAD_BYTES, EPOCH_DAYS, NEGATIVE_SIGN, digits_of, fits, grown, is_null_word,
-                      load, store)
+from phantomdb.query._ext.rows.arrow cimport ArrowInput
+from phantomdb.core._ext.support cimport checked
+from phantomdb.query._ext.text cimport put_stored_document
+from phantomdb.core._ext.codec cimport (DAY_MICROSECONDS, UUID_TEXT_BYTES, VALUE_UUID, Buffer, ValueBytes,
+                                        buffer_append, buffer_byte, buffer_free, buffer_init, days_from_civil,
+                                        float_get, int_get, moment_text, number_text, scalar_append)
+from phantomdb.query._ext.values cimport TIMESTAMP_BYTES, iso_date, iso_moment, iso_timestamp, iso_with_zone
 
 from decimal import Context, Decimal
 

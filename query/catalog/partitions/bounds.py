@@ -11,7 +11,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Bound, Partitioning
 from phantomdb.query.catalog.partitions import tree

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
+from phantomdb.query._ext.values import EvaluationContext, RowExpression
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Partitioning
 from phantomdb.query.catalog.partitions import bounds, tree

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import VALUE_ID, Domain
 from phantomdb.query.errors import CheckViolation, NotNullViolation

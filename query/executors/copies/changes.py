@@ -15,7 +15,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace, Snapshot
+from phantomdb.core._ext.storage.engine import KeySpace, Snapshot
 from phantomdb.core.errors import PhantomError
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix, id_range
 

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.query._ext.rows.arrow.reader import FROM_IDENTITY, ArrowColumn, ArrowReader
-from phantomdb.query._ext.values.field_path import FieldMismatch
+from phantomdb.query._ext.rows.arrow import FROM_IDENTITY, ArrowColumn, ArrowReader
+from phantomdb.query._ext.values import FieldMismatch
 from phantomdb.query.catalog.keys import ID_BYTES
 from phantomdb.query.planning.digits import Scales, Source, is_free
 from phantomdb.query.plans import plan
@@ -20,9 +20,8 @@ from phantomdb.query.values import BYTES, Kind, Type
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core._ext.storage.engine.keyspace import Snapshot
-    from phantomdb.core._ext.storage.engine.scan import Scan
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+    from phantomdb.core._ext.storage.engine import Scan, Snapshot
+    from phantomdb.core._ext.storage.transactions import TransactionKeySpace
     from phantomdb.query.catalog.objects import Table
     from phantomdb.query.planning.statistics import PlannerStatistics
     from phantomdb.query.tables.layout import TableLayout

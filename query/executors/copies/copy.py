@@ -30,7 +30,7 @@ from phantomdb.query.executors.copies.files import CopyFolder, Description, size
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core._ext.storage.engine.keyspace import Snapshot
+    from phantomdb.core._ext.storage.engine import Snapshot
     from phantomdb.query.executors.vector.connections import DuckConnection
     from phantomdb.query.tables.layout import TableLayout
 

@@ -16,11 +16,10 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct, field
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.support.budget import charged_to
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.support import charged_to
 from phantomdb.query import context
-from phantomdb.query._ext.rows.lookup_column import LookupColumn
-from phantomdb.query._ext.rows.own_keys import own_keys
+from phantomdb.query._ext.rows import LookupColumn, own_keys
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.query.executors.copies.columns import ColumnKey, key_of
 from phantomdb.query.indexes.keys import ByteRange, OrderedKeys

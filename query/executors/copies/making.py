@@ -27,7 +27,7 @@ from phantomdb.query.executors.copies.copy import VECTOR_ROWS, ColumnCopy
 from phantomdb.query.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.keyspace import Snapshot
+    from phantomdb.core._ext.storage.engine import Snapshot
     from phantomdb.query.executors.host import Host
     from phantomdb.query.executors.vector.connections import DuckConnection
     from phantomdb.query.support.cancellation import Cancellation

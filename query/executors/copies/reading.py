@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.own_keys import own_keys
+from phantomdb.query._ext.rows import own_keys
 from phantomdb.query.executors.copies import manager
 from phantomdb.query.executors.copies.columns import (
     ColumnKey,

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from functools import partial, reduce
 from typing import Any
 
-from phantomdb.query._ext.rows.row_collectors import (
+from phantomdb.query._ext.rows import (
     ADD,
     CALL,
     COUNT,
@@ -21,10 +21,9 @@ from phantomdb.query._ext.rows.row_collectors import (
     KEEP,
     LEAST,
     AggregateRows,
+    Operator,
 )
-from phantomdb.query._ext.rows.row_operators import Operator
-from phantomdb.query._ext.values.numerics import NumericExtreme
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.query._ext.values import NumericExtreme, RowExpression
 from phantomdb.query.errors import QueryError
 from phantomdb.query.executors.rows.ahead import ahead, without_effects
 from phantomdb.query.executors.rows.estimates import distinct_count

@@ -10,7 +10,7 @@ from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import LOCKS, ROUTINE, VOLATILE, facts
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.row_operators import Operator
+    from phantomdb.query._ext.rows import Operator
 
 MOST_ROWS = 1024
 LEAST_ROWS = 16
@@ -58,7 +58,7 @@ def ahead(
         return operator
     if not (asking := [node for node in inner if node in assembly.made and node.asking_scans and _is_repeatable(node)]):
         return operator
-    from phantomdb.query._ext.rows.read_ahead import ReadAhead
+    from phantomdb.query._ext.rows import ReadAhead
 
     operators = [assembly.made[node] for node in asking]
     scans = min(max(node.asking_scans for node in asking), MOST_SCANS)

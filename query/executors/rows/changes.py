@@ -14,9 +14,8 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from phantomdb.query import context
-from phantomdb.query._ext.rows.row_operators import INNER, FunctionRows, NestedLoop, Operator, ValuesRows
-from phantomdb.query._ext.rows.spilling.spool import spooled
-from phantomdb.query._ext.rows.statement_reads import EarlierRows
+from phantomdb.query._ext.rows import INNER, EarlierRows, FunctionRows, NestedLoop, Operator, ValuesRows
+from phantomdb.query._ext.rows.spilling import spooled
 from phantomdb.query.catalog.dependencies import parts
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.catalog.objects import View
@@ -33,7 +32,7 @@ from phantomdb.query.state.earlier_view import as_of_start
 from phantomdb.query.tables.rules import TableRules, rules_of
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.row_operators import SubqueryRows
+    from phantomdb.query._ext.rows import SubqueryRows
     from phantomdb.query.changes.programs import ChangeProgram, ReadSubquery, RowSubquery
     from phantomdb.query.planning.statistics import StatisticsCache
 

@@ -16,8 +16,7 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.query._ext.rows.common_rows import CommonRows, CommonScanRows, WithRows
-from phantomdb.query._ext.rows.row_operators import Operator
+from phantomdb.query._ext.rows import CommonRows, CommonScanRows, Operator, WithRows
 from phantomdb.query.executors.rows.parts import GOOD_COST, Assembly, NotForRows, PhysicalNode, Preference, Preparer
 from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.plans import plan

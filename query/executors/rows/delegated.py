@@ -10,8 +10,7 @@ fragments, but such a query of its own may have.
 from __future__ import annotations
 
 from phantomdb.query import context
-from phantomdb.query._ext.rows.common_rows import CommonScanRows
-from phantomdb.query._ext.rows.row_operators import FunctionRows, Operator, TooManyRows
+from phantomdb.query._ext.rows import CommonScanRows, FunctionRows, Operator, TooManyRows
 from phantomdb.query.executors.rows.parts import Assembly, PhysicalNode, Preference
 from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.plans import plan

@@ -23,11 +23,17 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.rows.common_rows import WithRows
-from phantomdb.query._ext.rows.plan_runs import PlanRun
-from phantomdb.query._ext.rows.row_collectors import SortRows
-from phantomdb.query._ext.rows.row_operators import ComputeRows, FilterRows, Operator, RowProgram, ValuesRows
-from phantomdb.query._ext.values.row_expressions import EvaluationContext, RowExpression
+from phantomdb.query._ext.rows import (
+    ComputeRows,
+    FilterRows,
+    Operator,
+    PlanRun,
+    RowProgram,
+    SortRows,
+    ValuesRows,
+    WithRows,
+)
+from phantomdb.query._ext.values import EvaluationContext, RowExpression
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.errors import FeatureNotSupported, StatementTooComplex
@@ -74,7 +80,7 @@ from phantomdb.query.plans.facts import (
 from phantomdb.query.plans.rewrite import outermost, parts_among, walk
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.query.executors.host import Host
     from phantomdb.query.planning.statistics import PlannerStatistics
     from phantomdb.query.planning.variants import Deciding

@@ -8,9 +8,9 @@ from functools import partial
 from itertools import zip_longest
 from typing import Any
 
-from phantomdb.query._ext.rows.row_operators import INNER, FunctionRows, NestedLoop, Operator
-from phantomdb.query._ext.rows.spilling.spool import Spool, spooled
-from phantomdb.query._ext.values.row_expressions import FunctionValue
+from phantomdb.query._ext.rows import INNER, FunctionRows, NestedLoop, Operator
+from phantomdb.query._ext.rows.spilling import Spool, spooled
+from phantomdb.query._ext.values import FunctionValue
 from phantomdb.query.errors import DatetimeOutOfRange, QueryError
 from phantomdb.query.executors.rows.parts import Assembly, NotForRows, PhysicalNode, Preference, Preparer
 from phantomdb.query.functions.properties import Operation

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from phantomdb.query._ext.rows.row_operators import INNER, FilterRows, NestedLoop, Operator, ValuesRows
+from phantomdb.query._ext.rows import INNER, FilterRows, NestedLoop, Operator, ValuesRows
 from phantomdb.query.executors.rows.parts import GOOD_COST, Assembly, PhysicalNode, Preparer, cost_of_all
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.plans import plan

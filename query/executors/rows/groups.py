@@ -10,8 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from phantomdb.query._ext.rows.row_collectors import EachGroup, GroupRows
-from phantomdb.query._ext.rows.row_operators import Operator
+from phantomdb.query._ext.rows import EachGroup, GroupRows, Operator
 from phantomdb.query.executors.rows.estimates import distinct_count
 from phantomdb.query.executors.rows.parts import Assembly, NotForRows, OrderKey, PhysicalNode, Preference, Preparer
 from phantomdb.query.indexes.access import ROW_COST

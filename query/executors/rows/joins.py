@@ -17,8 +17,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 
-from phantomdb.query._ext.rows.row_collectors import AppendRows, HashJoin
-from phantomdb.query._ext.rows.row_operators import ANTI, INNER, LEFT, SEMI, NestedLoop, Operator
+from phantomdb.query._ext.rows import ANTI, INNER, LEFT, SEMI, AppendRows, HashJoin, NestedLoop, Operator
 from phantomdb.query.executors.rows.ahead import ahead, first_rows, without_effects
 from phantomdb.query.executors.rows.common import once_for_a_run
 from phantomdb.query.executors.rows.estimates import distinct_count

@@ -9,9 +9,8 @@ import sys
 from collections.abc import Sequence
 from functools import partial
 
-from phantomdb.query._ext.rows.row_operators import FilterRows, Operator
-from phantomdb.query._ext.rows.statement_reads import UntrackedRows
-from phantomdb.query._ext.values.row_expressions import RowExpression, RowFunction
+from phantomdb.query._ext.rows import FilterRows, Operator, UntrackedRows
+from phantomdb.query._ext.values import RowExpression, RowFunction
 from phantomdb.query.changes.locking import RowLocker
 from phantomdb.query.executors.rows.parts import Assembly, Detail, PhysicalNode, Preference, Preparer
 from phantomdb.query.indexes.access import ROW_COST
@@ -41,7 +40,7 @@ def locked(preparer: Preparer, node: plan.Lock, below: PhysicalNode) -> Physical
         locks = list(zip(node.rows, layouts, assembly.slots_of(row.key for row in node.rows), strict=True))
         if demand is None:
             return FilterRows(operator, [RowFunction(RowLocker(locks).lock)])
-        from phantomdb.query._ext.rows.batch_filter import FilterBatches
+        from phantomdb.query._ext.rows import FilterBatches
         from phantomdb.query.changes.lock_batches import BatchLocker
 
         slots = assembly.unique_slots(below.columns)

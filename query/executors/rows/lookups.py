@@ -8,9 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.query._ext.rows.row_operators import Operator, TooManyRows
-from phantomdb.query._ext.rows.row_reads import KeyedRead
-from phantomdb.query._ext.values.row_expressions import RowFunction
+from phantomdb.query._ext.rows import KeyedRead, Operator, TooManyRows
+from phantomdb.query._ext.values import RowFunction
 from phantomdb.query.executors.rows.parts import Assembly, Detail, PhysicalNode, Preference, Preparer
 from phantomdb.query.indexes.selectivity import FEW_ROWS, fraction_of_rest, is_guessed
 from phantomdb.query.indexes.terms import Choice, KeyTerm, terms

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.query._ext.values.row_expressions import EvaluationContext, FunctionValue, RowExpression
+from phantomdb.query._ext.values import EvaluationContext, FunctionValue, RowExpression
 from phantomdb.query.indexes.implication import is_told_by_equality
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.facts import COMMON, LOCKS, ROUTINE, VOLATILE, facts

@@ -8,8 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from phantomdb.query._ext.rows.row_collectors import DistinctRows, MergeRows
-from phantomdb.query._ext.rows.row_operators import Operator
+from phantomdb.query._ext.rows import DistinctRows, MergeRows, Operator
 from phantomdb.query.executors.rows.parts import Assembly, OrderKey, PhysicalNode, cost_of_all
 from phantomdb.query.indexes.access import ROW_COST
 from phantomdb.query.plans import plan

@@ -16,10 +16,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 from uuid import UUID
 
-from phantomdb.query._ext.rows.row_collectors import AppendRows
-from phantomdb.query._ext.rows.row_operators import INNER, EachValue, FilterRows, LimitRows, NestedLoop, Operator
-from phantomdb.query._ext.values.field_path import FieldMismatch
-from phantomdb.query._ext.values.row_expressions import ColumnValue, Constant, FunctionValue, RowExpression
+from phantomdb.query._ext.rows import INNER, AppendRows, EachValue, FilterRows, LimitRows, NestedLoop, Operator
+from phantomdb.query._ext.values import ColumnValue, Constant, FieldMismatch, FunctionValue, RowExpression
 from phantomdb.query.indexes.terms import Choice
 from phantomdb.query.plans import plan
 from phantomdb.query.values import BIGINT, Kind

@@ -19,15 +19,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec import Struct, field
 
-from phantomdb.query._ext.rows.common_rows import CommonRows, CommonScanRows
-from phantomdb.query._ext.rows.row_operators import ComputeRows, SubqueryRows
-from phantomdb.query._ext.rows.undecoded import DecodedValue
-from phantomdb.query._ext.values.row_expressions import (
-    ColumnValue,
-    EvaluationContext,
-    RowExpression,
-    RowFunction,
-)
+from phantomdb.query._ext.rows import CommonRows, CommonScanRows, ComputeRows, DecodedValue, SubqueryRows
+from phantomdb.query._ext.values import ColumnValue, EvaluationContext, RowExpression, RowFunction
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.indexes.access import SORT_COST
@@ -39,7 +32,7 @@ from phantomdb.query.values import Kind
 from phantomdb.query.values.ordering import equated_by
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.row_operators import Operator
+    from phantomdb.query._ext.rows import Operator
     from phantomdb.query.catalog.objects import Index
     from phantomdb.query.changes.together import Changes
     from phantomdb.query.executors.host import Host

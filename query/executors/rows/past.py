@@ -12,8 +12,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.rows.past_reads import PastRows
-from phantomdb.query._ext.rows.row_operators import Operator, TooManyRows
+from phantomdb.query._ext.rows import Operator, PastRows, TooManyRows
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.executors.rows.parts import Assembly, NotForRows, PhysicalNode, Preparer, RankedBy
 from phantomdb.query.plans import plan
@@ -21,7 +20,7 @@ from phantomdb.query.plans.facts import ROUTINE, SUBQUERY, facts
 from phantomdb.query.tables.as_of import begin_at, past_timestamp
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
 
 
 def scan(

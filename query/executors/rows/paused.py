@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.query._ext.rows.statement_reads import EarlierState
+from phantomdb.query._ext.rows import EarlierState
 from phantomdb.query.errors import NotInThatState
 from phantomdb.query.functions.properties import Source
 from phantomdb.query.functions.registry import Volatility
@@ -24,7 +24,7 @@ from phantomdb.query.plans.facts import CONTEXT, ELSEWHERE, FIELD, MODIFIES, REC
 from phantomdb.query.plans.rewrite import walk
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.query.executors.rows.executor import Program, RowPlan
     from phantomdb.query.executors.stored_rows import StoredRows
     from phantomdb.query.memory.workspace import Workspace

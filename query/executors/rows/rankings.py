@@ -19,9 +19,7 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.rows.best_rows import BestRows
-from phantomdb.query._ext.rows.ranked_rounds import RankedRounds
-from phantomdb.query._ext.rows.row_operators import Operator
+from phantomdb.query._ext.rows import BestRows, Operator, RankedRounds
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.executors.rows.parts import (
     Assembly,

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.query._ext.rows.row_operators import Operator
-from phantomdb.query._ext.rows.row_reads import KeyedRead
-from phantomdb.query._ext.values.row_expressions import FunctionValue
+from phantomdb.query._ext.rows import KeyedRead, Operator
+from phantomdb.query._ext.values import FunctionValue
 from phantomdb.query.executors.rows.parts import Assembly, PhysicalNode, Preparer, cost_of_all
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.indexes.terms import is_fixed

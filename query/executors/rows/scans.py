@@ -22,12 +22,25 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.query._ext.rows.row_collectors import AppendRows, DistinctRows, KeyedRows
-from phantomdb.query._ext.rows.row_operators import INNER, EachValue, FilterRows, LimitRows, NestedLoop, Operator
-from phantomdb.query._ext.rows.row_reader import FROM_KEY, FROM_NOTHING, RowReader
-from phantomdb.query._ext.rows.row_reads import PointRead, RangeRead, UniqueRead
-from phantomdb.query._ext.values.row_expressions import ColumnValue, Constant, FunctionValue, RowExpression, RowFunction
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.query._ext.rows import (
+    FROM_KEY,
+    FROM_NOTHING,
+    INNER,
+    AppendRows,
+    DistinctRows,
+    EachValue,
+    FilterRows,
+    KeyedRows,
+    LimitRows,
+    NestedLoop,
+    Operator,
+    PointRead,
+    RangeRead,
+    RowReader,
+    UniqueRead,
+)
+from phantomdb.query._ext.values import ColumnValue, Constant, FunctionValue, RowExpression, RowFunction
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.executors.rows.ahead import MOST_ROWS
 from phantomdb.query.executors.rows.lookups import lookup
@@ -70,7 +83,7 @@ from phantomdb.query.values import BYTES, Kind
 from phantomdb.query.values.ordering import any_key, compared_by, equated_by
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.engine.engine import Engine
+    from phantomdb.core._ext.storage.engine import Engine
 
 MOST_KEYS = 1000  # that a subquery is expected to give, for a branch of an OR to read by
 KEPT_GROUPS = 10  # the assumed number of different keys among stored rows
@@ -696,7 +709,7 @@ class _Scan:
         for loop, slot in loops:
             values: Operator = loop
             if self._may_rehearse():
-                from phantomdb.query._ext.rows.read_ahead import ReadAhead
+                from phantomdb.query._ext.rows import ReadAhead
 
                 values = ReadAhead(loop, [slot], [operator])
             operator = NestedLoop(values, operator, INNER, (), ())

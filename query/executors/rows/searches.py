@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.rows.best_rows import AdaptiveScan
-from phantomdb.query._ext.rows.index_search import RankedRead, Searcher, SearchRead
+from phantomdb.query._ext.rows import AdaptiveScan, RankedRead, Searcher, SearchRead
 from phantomdb.query.executors.rows.parts import Detail, NotForRows, PhysicalNode, cost_of_all
 from phantomdb.query.indexes.access import ROW_COST, START_COST
 from phantomdb.query.indexes.keys import ID_BYTES
@@ -19,9 +18,8 @@ from phantomdb.query.planning.access import candidates, search_candidates
 from phantomdb.query.planning.variants import deciding_parameters
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.row_operators import Operator
-    from phantomdb.query._ext.rows.row_reader import RowReader
-    from phantomdb.query._ext.values.row_expressions import RowExpression
+    from phantomdb.query._ext.rows import Operator, RowReader
+    from phantomdb.query._ext.values import RowExpression
     from phantomdb.query.executors.placement import Placement, Trips
     from phantomdb.query.executors.rows.parts import Assembly, Preparer
     from phantomdb.query.indexes.access import Access

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
-from phantomdb.query._ext.rows.row_operators import ANTI, INNER, SEMI
+from phantomdb.query._ext.rows import ANTI, INNER, SEMI
 from phantomdb.query.executors.rows.joins import cheaper, joined
 from phantomdb.query.executors.rows.parts import NotForRows, PhysicalNode, Preference, Preparer
 from phantomdb.query.planning.memberships import membership

@@ -6,10 +6,9 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Sequence
 
-from phantomdb.query._ext.rows.row_collectors import AppendRows, DistinctRows, WindowRows
-from phantomdb.query._ext.rows.row_operators import ComputeRows, Operator
-from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
-from phantomdb.query._ext.values.row_expressions import ColumnValue, Constant
+from phantomdb.query._ext.rows import AppendRows, ComputeRows, DistinctRows, Operator, WindowRows
+from phantomdb.query._ext.rows.spilling import KeyCounts
+from phantomdb.query._ext.values import ColumnValue, Constant
 from phantomdb.query.executors.rows.merges import merged
 from phantomdb.query.executors.rows.parts import Assembly, NotForRows, PhysicalNode, Preference, Preparer
 from phantomdb.query.executors.rows.sorts import sorted_by

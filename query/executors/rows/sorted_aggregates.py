@@ -7,7 +7,7 @@ from functools import partial
 from itertools import count
 from typing import Any, Protocol
 
-from phantomdb.query._ext.rows.aggregates import SortedAggregate
+from phantomdb.query._ext.rows import SortedAggregate
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import Overload
 from phantomdb.query.plans import plan

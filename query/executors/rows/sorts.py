@@ -12,9 +12,8 @@ from operator import attrgetter
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.rows.row_collectors import DistinctRows, SortRows
-from phantomdb.query._ext.rows.row_operators import LimitRows, Operator
-from phantomdb.query._ext.values.row_expressions import Constant, RowFunction
+from phantomdb.query._ext.rows import DistinctRows, LimitRows, Operator, SortRows
+from phantomdb.query._ext.values import Constant, RowFunction
 from phantomdb.query.errors import InvalidLimit, InvalidOffset
 from phantomdb.query.executors.rows.common import once_for_a_run
 from phantomdb.query.executors.rows.groups import Collect, by_groups

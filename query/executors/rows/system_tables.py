@@ -15,7 +15,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from phantomdb.query import context
-from phantomdb.query._ext.rows.row_operators import FunctionRows, Operator
+from phantomdb.query._ext.rows import FunctionRows, Operator
 from phantomdb.query.catalog.virtual import Values, Viewpoint, VirtualRows, grouped
 from phantomdb.query.executors.rows.parts import Assembly, PhysicalNode, Preparer
 from phantomdb.query.functions.properties import Operation

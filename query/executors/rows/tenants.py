@@ -8,9 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.query._ext.rows.row_collectors import AppendRows
-from phantomdb.query._ext.rows.row_operators import LimitRows, Operator
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.query._ext.rows import AppendRows, LimitRows, Operator
+from phantomdb.query._ext.values import RowExpression
 from phantomdb.query.catalog.objects import IndexColumn, Table
 from phantomdb.query.catalog.sharding import shard_places
 from phantomdb.query.executors.rows.parts import Assembly

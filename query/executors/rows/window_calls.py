@@ -5,7 +5,7 @@ Pure window functions come from functions/windows.py; an aggregate adds the rows
 
 from __future__ import annotations
 
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.query._ext.values import RowExpression
 from phantomdb.query.errors import QueryError
 from phantomdb.query.executors.rows.parts import Assembly, NotForRows
 from phantomdb.query.executors.rows.sorted_aggregates import inputs_of, sorted_aggregate, state_maker, takes_stored

@@ -12,9 +12,7 @@ from collections.abc import Sequence
 from functools import partial
 from itertools import takewhile
 
-from phantomdb.query._ext.rows.row_collectors import WindowRows
-from phantomdb.query._ext.rows.row_operators import Operator
-from phantomdb.query._ext.rows.windows import windowed
+from phantomdb.query._ext.rows import Operator, WindowRows, windowed
 from phantomdb.query.executors.rows.estimates import distinct_count
 from phantomdb.query.executors.rows.parts import (
     Assembly,

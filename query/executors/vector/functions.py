@@ -28,11 +28,11 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec.objects import classes_of
+from phantomdb.core._ext.codec import classes_of
 from phantomdb.core.errors import PhantomError
 from phantomdb.query import context
 from phantomdb.query import errors as query_errors
-from phantomdb.query._ext.values.numerics import scale_of, scale_of_quotient
+from phantomdb.query._ext.values import scale_of, scale_of_quotient
 from phantomdb.query.arrow.values import (
     Convert,
     arrow_type,

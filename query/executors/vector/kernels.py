@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import cache, partial, reduce
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.query._ext.rows.arrow import json_columns
-from phantomdb.query._ext.values.numerics import quotients, variances
+from phantomdb.query._ext.rows import arrow as json_columns
+from phantomdb.query._ext.values import quotients, variances
 from phantomdb.query.arrow.values import (
     Convert,
     arrow_type,
@@ -187,7 +187,7 @@ def _element_counts(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> p
 
 def _members(operation: Operation, type_: Type, of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
     """For each document, a column of a table function as a list."""
-    from phantomdb.query._ext.values.kernels.documents import text_of
+    from phantomdb.query._ext.values.kernels import text_of
 
     def defined_text(value: bytes) -> bytes | None:
         text = text_of(read_document(value))

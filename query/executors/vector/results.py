@@ -23,7 +23,7 @@ from phantomdb.query.values import Kind
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.query._ext.wire.field_writer import Columns
+    from phantomdb.query._ext.wire import Columns
     from phantomdb.query.executors.vector.connections import DuckConnection, Holder
     from phantomdb.query.executors.vector.profiles import VectorProfile
     from phantomdb.query.executors.vector.watch import Calls, Watch

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.support import traffic
-from phantomdb.query._ext.rows.arrow.reader import FROM_KEY, FROM_RECORD, FROM_ROW_KEY, ArrowColumn, ArrowReader
-from phantomdb.query._ext.values.field_path import FieldPath
+from phantomdb.query._ext.rows.arrow import FROM_KEY, FROM_RECORD, FROM_ROW_KEY, ArrowColumn, ArrowReader
+from phantomdb.query._ext.values import FieldPath
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.query.errors import NumericTooWide
 from phantomdb.query.executors.vector.connections import Stream
@@ -33,8 +33,8 @@ from phantomdb.query.values.field_values import field_reader
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core._ext.storage.engine.scan import Scan
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionScan
+    from phantomdb.core._ext.storage.engine import Scan
+    from phantomdb.core._ext.storage.transactions import TransactionScan
 
 DECIMAL_DIGITS = 38
 EAGER_BYTES = 8 << 20  # of a table, or a part of it
@@ -155,7 +155,7 @@ class TableReading:
     def _scans(self) -> Iterable[Scan | TransactionScan]:
         if not self._in_any_order:
             return [self.rows.space.scan(*self.range)]
-        from phantomdb.core._ext.storage.sharding.own_data import rows_by_partition
+        from phantomdb.core._ext.storage.sharding import rows_by_partition
 
         core = self.rows.transaction.core
         self.rows.space.cover(*self.range)

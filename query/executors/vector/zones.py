@@ -15,8 +15,8 @@ from collections.abc import Callable
 from datetime import tzinfo
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.values.kernels.dates import in_utc, to_local
-from phantomdb.query._ext.values.timestamps import microseconds_between, moved
+from phantomdb.query._ext.values import microseconds_between, moved
+from phantomdb.query._ext.values.kernels import in_utc, to_local
 from phantomdb.query.errors import DatetimeOutOfRange
 from phantomdb.query.functions.datetimes import zones
 from phantomdb.query.functions.datetimes.arithmetic import EPOCH, EPOCH_UTC

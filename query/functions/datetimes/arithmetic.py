@@ -6,7 +6,7 @@ import math
 from datetime import UTC, datetime, time, timedelta
 from typing import TypeVar
 
-from phantomdb.query._ext.values.kernels.dates import interval
+from phantomdb.query._ext.values.kernels import interval
 from phantomdb.query.values import Interval
 from phantomdb.query.values.datetimes import MICROSECONDS_PER_DAY
 

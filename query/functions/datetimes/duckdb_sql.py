@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.query._ext.values.kernels.dates import UNITS
+from phantomdb.query._ext.values.kernels import UNITS
 from phantomdb.query.functions.datetimes.fields import digits_of_field
 from phantomdb.query.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.query.functions.duckdb_sql import (

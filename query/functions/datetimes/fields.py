@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from phantomdb.query._ext.values.kernels.dates import UNITS, interval, missing_unit, truncate
+from phantomdb.query._ext.values.kernels import UNITS, interval, missing_unit, truncate
 from phantomdb.query.functions.datetimes import zones
 from phantomdb.query.functions.datetimes.arithmetic import MICROSECONDS_PER_HOUR, MICROSECONDS_PER_SECOND
 from phantomdb.query.values import DATE, INTERVAL, Interval, Type

@@ -14,10 +14,9 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from phantomdb.core.support.clock import utc_now
 from phantomdb.query import context
-from phantomdb.query._ext.values.kernels import dates
-from phantomdb.query._ext.values.kernels.dates import to_local
-from phantomdb.query._ext.values.numerics import KERNELS, NumericSource
-from phantomdb.query._ext.values.timestamps import is_infinite
+from phantomdb.query._ext.values import KERNELS, NumericSource, is_infinite
+from phantomdb.query._ext.values import kernels as dates
+from phantomdb.query._ext.values.kernels import to_local
 from phantomdb.query.errors import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.query.functions.datetimes import arithmetic, duckdb_sql, fields, zones
 from phantomdb.query.functions.properties import Operation, Source

@@ -18,7 +18,7 @@ from decimal import Decimal
 from functools import partial
 from typing import Any
 
-from phantomdb.core._ext.codec.document import decode
+from phantomdb.core._ext.codec import decode
 from phantomdb.core.errors import PhantomError
 from phantomdb.query import context
 from phantomdb.query.errors import DatatypeMismatch

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any, TypeVar, cast
 
-from phantomdb.query._ext.rows.aggregates import has_all, has_any
+from phantomdb.query._ext.rows import has_all, has_any
 from phantomdb.query.errors import DatatypeMismatch, NullValueNotAllowed, NumericValueOutOfRange
 from phantomdb.query.functions import long_arrays
 from phantomdb.query.functions.duckdb_sql import fast

@@ -8,8 +8,8 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import Any
 
-from phantomdb.core._ext.codec.document import decode, encode
-from phantomdb.query._ext.rows.documents.matcher import Matcher
+from phantomdb.core._ext.codec import decode, encode
+from phantomdb.query._ext.rows.documents import Matcher
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import FunctionKind, Overload, register
 from phantomdb.query.values import ANY, BOOL, BYTES, JSON, JSON_NULL

@@ -5,11 +5,9 @@ from __future__ import annotations
 from functools import lru_cache, partial
 from operator import call
 
-from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.values.kernels.dates import write_timestamptz
-from phantomdb.query._ext.values.kernels.documents import inner, number_of
-from phantomdb.query._ext.values.row_expressions import Strict
-from phantomdb.query._ext.values.timestamps import write_timestamp
+from phantomdb.core._ext.codec import unchanged
+from phantomdb.query._ext.values import Strict, write_timestamp
+from phantomdb.query._ext.values.kernels import inner, number_of, write_timestamptz
 from phantomdb.query.values import Kind, Type
 from phantomdb.query.values.casts import Caster, fields_reader, writer
 from phantomdb.query.values.dynamic_types import type_of

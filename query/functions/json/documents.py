@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from phantomdb.query._ext.text.json_text import keys_in_order
+from phantomdb.query._ext.text import keys_in_order
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.values.json import write_json
 

@@ -14,10 +14,10 @@ from decimal import Decimal
 from functools import partial
 from typing import Any
 
-from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.text.json_text import keys_in_order
-from phantomdb.query._ext.values.kernels import documents as kernels
-from phantomdb.query._ext.values.kernels.documents import outer, text_of
+from phantomdb.core._ext.codec import unchanged
+from phantomdb.query._ext.text import keys_in_order
+from phantomdb.query._ext.values import kernels
+from phantomdb.query._ext.values.kernels import outer, text_of
 from phantomdb.query.errors import (
     ArraySubscriptError,
     InvalidParameterValue,

@@ -9,8 +9,8 @@ from json.decoder import scanstring  # type: ignore[attr-defined]
 from json.encoder import encode_basestring
 from typing import Any
 
-from phantomdb.query._ext.text.json_text import member, parts
-from phantomdb.query._ext.values.kernels.documents import index_of
+from phantomdb.query._ext.text import member, parts
+from phantomdb.query._ext.values.kernels import index_of
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import FunctionKind, Overload, register, scalar

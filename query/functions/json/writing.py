@@ -14,8 +14,8 @@ from json.encoder import encode_basestring
 from operator import call
 from typing import Any
 
-from phantomdb.query._ext.rows.aggregates import JsonTextAggregate
-from phantomdb.query._ext.values.kernels import documents
+from phantomdb.query._ext.rows import JsonTextAggregate
+from phantomdb.query._ext.values import kernels as documents
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.functions.aggregates import aggregate
 from phantomdb.query.functions.json.conversion import converter, document_of

@@ -12,7 +12,7 @@ import math
 from collections.abc import Callable, Sequence
 from decimal import ROUND_HALF_UP, Context, Decimal
 
-from phantomdb.query._ext.values.numerics import (
+from phantomdb.query._ext.values import (
     DIGITS_BEFORE_POINT_MAX,
     KERNELS,
     SCALE_MAX,

@@ -12,7 +12,7 @@ from __future__ import annotations
 import math
 from decimal import Decimal
 
-from phantomdb.query._ext.values.numerics import GROUP, SCALE_MAX, SIGNIFICANT_DIGITS, first_group, scale_of
+from phantomdb.query._ext.values import GROUP, SCALE_MAX, SIGNIFICANT_DIGITS, first_group, scale_of
 
 _LOG10_OF_E = 0.434294481903252
 

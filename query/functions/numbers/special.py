@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from decimal import Decimal
 
-from phantomdb.query._ext.values.numerics import KERNELS
+from phantomdb.query._ext.values import KERNELS
 from phantomdb.query.errors import InvalidPowerArgument
 from phantomdb.query.values.numbers import EXACT, INFINITY, NAN
 

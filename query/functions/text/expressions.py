@@ -22,7 +22,7 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from phantomdb.core._ext.support.work_limit import is_inline, require_thread
+from phantomdb.core._ext.support import is_inline, require_thread
 from phantomdb.query import context
 from phantomdb.query.errors import InvalidRegularExpression, StatementTooComplex
 from phantomdb.query.functions.text.pattern_cache import note_compiled

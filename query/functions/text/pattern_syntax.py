@@ -15,8 +15,8 @@ from collections.abc import Callable
 from functools import partial
 from operator import eq
 
-from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.query._ext.values.kernels.texts import apply_folded, folded, has_end, has_part
+from phantomdb.core._ext.support import require_thread
+from phantomdb.query._ext.values.kernels import apply_folded, folded, has_end, has_part
 from phantomdb.query.errors import (
     FeatureNotSupported,
     InvalidEscapeSequence,

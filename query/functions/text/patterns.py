@@ -8,9 +8,9 @@ from functools import partial
 from types import EllipsisType
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.support.work_limit import require_thread
-from phantomdb.query._ext.values.kernels.texts import like, replace_matches, split_at_matches
-from phantomdb.query._ext.values.row_expressions import Staged
+from phantomdb.core._ext.support import require_thread
+from phantomdb.query._ext.values import Staged
+from phantomdb.query._ext.values.kernels import like, replace_matches, split_at_matches
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import scalar

@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
 from typing import NamedTuple
 
-from phantomdb.query._ext.text.containers import write_record
-from phantomdb.query._ext.values.kernels.texts import format_values
+from phantomdb.query._ext.text import write_record
+from phantomdb.query._ext.values.kernels import format_values
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import Like, scalar

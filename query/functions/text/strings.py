@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 from functools import cache, partial
 from typing import Any, AnyStr
 
-from phantomdb.query._ext.values.kernels import texts
-from phantomdb.query._ext.values.row_expressions import Staged
+from phantomdb.query._ext.values import Staged
+from phantomdb.query._ext.values import kernels as texts
 from phantomdb.query.errors import (
     InvalidParameterValue,
     ProgramLimitExceeded,

@@ -13,7 +13,7 @@ from hashlib import blake2b
 from itertools import takewhile
 from typing import TYPE_CHECKING, NamedTuple, cast
 
-from phantomdb.query._ext.rows.interval_grid import Grid
+from phantomdb.query._ext.rows import Grid
 from phantomdb.query.catalog.objects import Index, Table
 from phantomdb.query.indexes.intervals import classes
 from phantomdb.query.indexes.intervals.classes import NULL_EXTENT, ONE_SIDED, STRUCTURE, Extent, IntervalClass, Line
@@ -25,7 +25,7 @@ from phantomdb.query.values import BYTES, INT, Type
 from phantomdb.query.values.keys import part_key
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query._ext.rows import EntryReader
     from phantomdb.query.indexes.conditions import Condition
 
 MAX_FRONT_BYTES = 64  # a longer value in front is replaced by its hash

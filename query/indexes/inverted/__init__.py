@@ -27,7 +27,7 @@ from phantomdb.query.plans import plan
 from phantomdb.query.values import BYTES, INT, Type
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query._ext.rows import EntryReader
 
 TERM_BYTES = 48  # a longer term is stored as its hash
 INTERSECTED_TERMS = 32  # of those that a row needs; the test of the row sees to the others

@@ -10,8 +10,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TypeVar
 
-from phantomdb.query._ext.values.kernels.texts import substring, trim
-from phantomdb.query._ext.values.row_expressions import Staged
+from phantomdb.query._ext.values import Staged
+from phantomdb.query._ext.values.kernels import substring, trim
 from phantomdb.query.errors import (
     ArraySubscriptError,
     CharacterNotInRepertoire,

@@ -12,7 +12,7 @@ from mmh3 import hash128
 
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.functions.registry import scalar
-from phantomdb.query.library._ext.values.lookup3 import seeded_hash
+from phantomdb.query.library._ext.values import seeded_hash
 from phantomdb.query.values import BIGINT, BYTES, DOUBLE, INT, REAL, SMALLINT, TEXT
 
 _MASK = 0xFFFFFFFF

@@ -20,8 +20,8 @@ from typing import Any, TypeGuard
 from msgspec import Struct
 
 from phantomdb.query import context
-from phantomdb.query._ext.text.json_text import keys_in_order
-from phantomdb.query._ext.values.kernels.documents import kind_of, outer
+from phantomdb.query._ext.text import keys_in_order
+from phantomdb.query._ext.values.kernels import kind_of, outer
 from phantomdb.query.errors import (
     DivisionByZero,
     InvalidJsonSubscript,

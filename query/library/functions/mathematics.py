@@ -9,8 +9,7 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import TypeVar
 
-from phantomdb.query._ext.values.numerics import KERNELS, int_in_range, numeric_in_range, scale_of
-from phantomdb.query._ext.values.row_expressions import Staged
+from phantomdb.query._ext.values import KERNELS, Staged, int_in_range, numeric_in_range, scale_of
 from phantomdb.query.context import current
 from phantomdb.query.errors import (
     InvalidWidthBucketArgument,

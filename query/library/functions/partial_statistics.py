@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from decimal import Decimal
 
-from phantomdb.query._ext.values.numerics import NumericVariance, variance_of
+from phantomdb.query._ext.values import NumericVariance, variance_of
 from phantomdb.query.functions.aggregates import aggregate
 from phantomdb.query.functions.duckdb_sql import TAIL, VARIANCES
 from phantomdb.query.functions.numbers.arithmetic import INTEGERS, numeric_root

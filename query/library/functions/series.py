@@ -7,9 +7,9 @@ from datetime import datetime
 from decimal import Decimal
 from typing import TypeVar
 
-from phantomdb.query._ext.values.kernels import dates
-from phantomdb.query._ext.values.kernels.texts import split
-from phantomdb.query._ext.values.row_expressions import interval_key
+from phantomdb.query._ext.values import interval_key
+from phantomdb.query._ext.values import kernels as dates
+from phantomdb.query._ext.values.kernels import split
 from phantomdb.query.errors import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.query.functions.arrays import TEXTS
 from phantomdb.query.functions.properties import Operation

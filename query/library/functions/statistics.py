@@ -13,15 +13,15 @@ from decimal import Decimal
 from functools import partial
 from typing import Any
 
-from phantomdb.query._ext.rows.aggregates import Count, Mode, OrderedSet
-from phantomdb.query._ext.values.numerics import NumericVariance
+from phantomdb.query._ext.rows import Count, Mode, OrderedSet
+from phantomdb.query._ext.values import NumericVariance
 from phantomdb.query.errors import InvalidParameterValue, NumericValueOutOfRange
 from phantomdb.query.functions.aggregates import aggregate
 from phantomdb.query.functions.duckdb_sql import EACH, ORDER, TAIL, VARIANCE, VARIANCES, once
 from phantomdb.query.functions.numbers.arithmetic import INTEGERS, numeric_root
 from phantomdb.query.functions.properties import Digits, Operation
 from phantomdb.query.functions.registry import DuckDBSql, Like
-from phantomdb.query.library._ext.values.moments import MomentSums
+from phantomdb.query.library._ext.values import MomentSums
 from phantomdb.query.support.pattern import pattern
 from phantomdb.query.values import BIGINT, DOUBLE, INTERVAL, NUMERIC, Interval, Kind, Type, array
 from phantomdb.query.values.ordering import sort_key

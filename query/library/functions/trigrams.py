@@ -14,7 +14,7 @@ from itertools import chain, groupby
 from operator import itemgetter
 
 from phantomdb.query import context
-from phantomdb.query._ext.values.kernels.texts import folded
+from phantomdb.query._ext.values.kernels import folded
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.functions.registry import Volatility, scalar
 from phantomdb.query.support.pattern import pattern

@@ -8,7 +8,7 @@ import time
 from datetime import UTC, datetime, timedelta
 from uuid import RFC_4122, UUID
 
-from phantomdb.query._ext.values.uuids import random_uuid, uuid_of
+from phantomdb.query._ext.values import random_uuid, uuid_of
 from phantomdb.query.errors import DatetimeOutOfRange
 from phantomdb.query.functions.registry import Volatility, resolve, scalar
 from phantomdb.query.values import INTERVAL, SMALLINT, TIMESTAMPTZ, UUID_TYPE, Interval

@@ -13,7 +13,7 @@ from decimal import Decimal
 from functools import cache, partial
 from typing import Any
 
-from phantomdb.query._ext.values.row_expressions import interval_key
+from phantomdb.query._ext.values import interval_key
 from phantomdb.query.indexes.intervals.classes import EMPTY_EXTENT, FIRST_POINT, ONE_SIDED, Extent, IntervalClass, Line
 from phantomdb.query.indexes.operator_classes import register_operator_class
 from phantomdb.query.library.types.ranges.algebra import FINITE, Bound, Spans, hull, point

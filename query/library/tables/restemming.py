@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import cast
 
-from phantomdb.query._ext.rows.writing.row_changes import RowUpdate
+from phantomdb.query._ext.rows.writing import RowUpdate
 from phantomdb.query.catalog.objects import Column, Table
 from phantomdb.query.indexes.keys import Row
 from phantomdb.query.library.text_search.restemming import Restemmed, likeliest_configuration, restemmed

@@ -24,7 +24,7 @@ from phantomdb.query.catalog.search_configurations import (
     bare_name,
 )
 from phantomdb.query.errors import ProgramLimitExceeded, UndefinedObject
-from phantomdb.query.library._ext.text_search.analyzer import Analyzer, lower
+from phantomdb.query.library._ext.text_search import Analyzer, lower
 from phantomdb.query.library.text_search import tokens
 from phantomdb.query.library.text_search.accents import unaccent
 from phantomdb.query.library.text_search.stemmers import SNOWBALL, stemmer

@@ -16,8 +16,8 @@ from operator import itemgetter
 from typing import Any, NamedTuple
 
 from phantomdb.query.errors import InvalidParameterValue, SyntaxFailure
-from phantomdb.query.library._ext.text_search.parser import tokens as split
-from phantomdb.query.library._ext.text_search.tsquery import WindowMatcher
+from phantomdb.query.library._ext.text_search import WindowMatcher
+from phantomdb.query.library._ext.text_search import tokens as split
 from phantomdb.query.library.text_search import queries, tokens
 from phantomdb.query.library.text_search.configurations import Configuration
 from phantomdb.query.library.text_search.queries import Operand

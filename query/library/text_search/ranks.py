@@ -12,8 +12,8 @@ from phantomdb.query.errors import (
     NullValueNotAllowed,
     ProgramLimitExceeded,
 )
-from phantomdb.query.library._ext.text_search import tsquery
-from phantomdb.query.library._ext.text_search.ranks import DEFAULT_WEIGHTS, Ranker
+from phantomdb.query.library._ext import text_search as tsquery
+from phantomdb.query.library._ext.text_search import DEFAULT_WEIGHTS, Ranker
 from phantomdb.query.support.long_calls import check_call
 
 Weights = tuple[float, ...]

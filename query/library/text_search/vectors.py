@@ -12,7 +12,7 @@ import struct
 from collections.abc import Iterable, Mapping, Sequence
 
 from phantomdb.query.errors import InvalidParameterValue, ProgramLimitExceeded, SyntaxFailure
-from phantomdb.query.library._ext.text_search import tsvector
+from phantomdb.query.library._ext import text_search as tsvector
 from phantomdb.query.support.encodings import decoded, encoded
 
 WEIGHTS = "DCBA"  # by their numbers

@@ -7,8 +7,8 @@ import struct
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.values.kernels.texts import substring
+from phantomdb.core._ext.codec import unchanged
+from phantomdb.query._ext.values.kernels import substring
 from phantomdb.query.errors import (
     ArraySubscriptError,
     BitStringLengthMismatch,

@@ -13,8 +13,8 @@ from functools import cached_property
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.values.kernels.texts import folded, lower, upper
+from phantomdb.core._ext.codec import unchanged
+from phantomdb.query._ext.values.kernels import folded, lower, upper
 from phantomdb.query.functions import registry
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import Overload, resolve

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.query._ext.text.containers import write_record
+from phantomdb.query._ext.text import write_record
 from phantomdb.query.errors import (
     ArraySubscriptError,
     DatatypeMismatch,
@@ -22,7 +22,7 @@ from phantomdb.query.errors import (
 )
 from phantomdb.query.functions import registry
 from phantomdb.query.functions.registry import FunctionKind, Like, Overload, scalar
-from phantomdb.query.library._ext.values.hstore_text import pairs_of, write_pairs
+from phantomdb.query.library._ext.values import pairs_of, write_pairs
 from phantomdb.query.support.encodings import decoded, encoded
 from phantomdb.query.types import Cast, Context, DataType, Kind
 from phantomdb.query.types.registry import register

@@ -13,7 +13,7 @@ from functools import partial
 from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface, ip_address, ip_interface
 from typing import Any
 
-from phantomdb.query._ext.values.numerics import int_in_range
+from phantomdb.query._ext.values import int_in_range
 from phantomdb.query.errors import InvalidParameterValue, InvalidTextRepresentation, NumericValueOutOfRange
 from phantomdb.query.functions.registry import scalar
 from phantomdb.query.support.pattern import pattern

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import struct
 
-from phantomdb.query._ext.values.numerics import read_int
+from phantomdb.query._ext.values import read_int
 from phantomdb.query.errors import NumericValueOutOfRange
 from phantomdb.query.types import Cast, Context, DataType, Kind, Type
 from phantomdb.query.types.registry import register

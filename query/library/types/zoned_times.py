@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 
 from phantomdb.query import context
-from phantomdb.query._ext.values.kernels.dates import UNITS, missing_unit
-from phantomdb.query._ext.values.timestamps import is_infinite, write_offset, write_time
+from phantomdb.query._ext.values import is_infinite, write_offset, write_time
+from phantomdb.query._ext.values.kernels import UNITS, missing_unit
 from phantomdb.query.errors import DatetimeOutOfRange
 from phantomdb.query.functions.properties import Source
 from phantomdb.query.functions.registry import Volatility, scalar

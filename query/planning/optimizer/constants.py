@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.errors import QueryError
 from phantomdb.query.planning.optimizer.walks import transform_where, with_plan
 from phantomdb.query.plans import plan

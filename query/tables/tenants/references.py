@@ -23,12 +23,10 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.query._ext.rows.spilling.keyed import KeyCounts
-from phantomdb.query._ext.rows.spilling.spool import Spool, spooled
-from phantomdb.query._ext.rows.writing.parents import refer_to
-from phantomdb.query._ext.rows.writing.write_rules import ReferenceRule
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
+from phantomdb.query._ext.rows.spilling import KeyCounts, Spool, spooled
+from phantomdb.query._ext.rows.writing import ReferenceRule, refer_to
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix
 from phantomdb.query.catalog.objects import Action, ForeignKey, Table
 from phantomdb.query.indexes.keys import OrderedKeys, after, picker

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 from zlib import crc32
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix, id_range
 from phantomdb.query.indexes.keys import after
 
@@ -82,7 +82,7 @@ class SharedTenants:
         return bool(space.own_writes(*id_range(self._ids.index), 1)) and self._may_have_deleted(core)
 
     def _may_have_deleted(self, core: TransactionCore) -> bool:
-        from phantomdb.core._ext.storage.sharding.batches import SortedWrites, decode
+        from phantomdb.core._ext.storage.sharding import SortedWrites, decode
 
         writes = SortedWrites(core, *[bytes([ROWS_PREFIX]) + bound for bound in self._layout.range()])
         first = decode(writes.take(SEARCHED_BYTES, True))

@@ -25,8 +25,8 @@ from typing import TYPE_CHECKING, TypeVar, cast
 
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.support import stopping
-from phantomdb.query._ext.rows.documents.rows import DocumentRows
-from phantomdb.query._ext.rows.sorted_entries import SortedEntries
+from phantomdb.query._ext.rows import SortedEntries
+from phantomdb.query._ext.rows.documents import DocumentRows
 from phantomdb.query.catalog import constraints as catalog_constraints
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ID_BYTES, ROWS_PREFIX, id_prefix, id_range, statistics_key
@@ -67,7 +67,7 @@ from phantomdb.query.tables.work.validation import validate
 from phantomdb.query.tables.writer import TableWriter
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.core.storage.transactions import Isolation
 
 SMALL_TABLE_ROWS = 10_000  # up to this size, an index is built inside the transaction that creates it

@@ -7,7 +7,7 @@ from itertools import islice
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.rows.writing.row_changes import RowDelete, RowInsert
+from phantomdb.query._ext.rows.writing import RowDelete, RowInsert
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.columns import column_named
 from phantomdb.query.catalog.objects import Action, Table

@@ -10,9 +10,8 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple, TypeVar
 
 from phantomdb.core.support.stopping import check
-from phantomdb.query._ext.rows.row_operators import ComputeRows, RowProgram
-from phantomdb.query._ext.rows.row_reads import RangeRead
-from phantomdb.query._ext.values.row_expressions import Constant, EvaluationContext, RowExpression, RowFunction
+from phantomdb.query._ext.rows import ComputeRows, RangeRead, RowProgram
+from phantomdb.query._ext.values import Constant, EvaluationContext, RowExpression, RowFunction
 from phantomdb.query.catalog.keys import id_range
 from phantomdb.query.catalog.objects import Column
 from phantomdb.query.indexes.keys import Row

@@ -7,7 +7,7 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from phantomdb.query._ext.rows.writing.row_changes import RowInsert, RowUpdate
+from phantomdb.query._ext.rows.writing import RowInsert, RowUpdate
 from phantomdb.query.catalog.dependencies import index_columns_of
 from phantomdb.query.catalog.keys import id_range, statistics_key
 from phantomdb.query.catalog.objects import ROW_ID, Table

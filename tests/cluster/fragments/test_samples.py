@@ -12,7 +12,7 @@ from msgspec import msgpack
 import phantomdb
 from phantomdb.cluster.fragments import answering, samples
 from phantomdb.cluster.fragments.messages import Sample
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.core.errors import GroupUnavailable, InvalidArgument
 from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.core.storage.sharding.router import HashSlotsMoved

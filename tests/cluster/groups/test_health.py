@@ -22,7 +22,7 @@ from phantomdb.cluster.groups import manager, reconciler
 from phantomdb.cluster.replica import LocalReplica
 from phantomdb.cluster.runtime import system_host
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core._ext.storage.disk.files import PosixFileSystem
+from phantomdb.core._ext.storage.disk import PosixFileSystem
 from phantomdb.core.errors import DiskFull, InvalidArgument, PhantomError, WritesStopped
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.filesystems import FaultyFileSystem

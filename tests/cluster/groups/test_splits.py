@@ -20,7 +20,7 @@ import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.cluster import recovery
 from phantomdb.cluster.groups.splits import Splits
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from tests.support.cluster.raw_calls import Raw
 from tests.support.cluster.servers import eventually, status
 from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster, begin_split, is_over, split

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from phantomdb.cluster._ext.leases import FollowerLeases, LockLease, RootLease
+from phantomdb.cluster._ext import FollowerLeases, LockLease, RootLease
 from phantomdb.cluster.replica import LocalReplica
 from tests.support.storage.replicas import Node
 

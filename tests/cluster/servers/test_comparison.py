@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.cluster.replica import LocalReplica
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import NotLeader
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.cluster import comparison, rebuilding

@@ -20,7 +20,7 @@ import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.client.cluster import ask, nodes_at
 from phantomdb.client.errors import Unauthorized
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import InvalidArgument, NodeFolder
 from phantomdb.query.roles import Role
 from phantomdb.server.cluster import database_host

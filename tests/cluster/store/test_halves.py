@@ -10,9 +10,7 @@ import pytest
 
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core._ext.storage.sharding.batches import encode, encode_range
-from phantomdb.core._ext.storage.sharding.own_data import own_rows
-from phantomdb.core._ext.storage.sharding.state import TIMESTAMP_RANGE
+from phantomdb.core._ext.storage.sharding import TIMESTAMP_RANGE, encode, encode_range, own_rows
 from phantomdb.core.storage.file_names import UNFINISHED
 from phantomdb.core.storage.manifest import database_exists
 from phantomdb.core.storage.memory_disk import MemoryFileSystem

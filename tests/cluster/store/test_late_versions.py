@@ -11,9 +11,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.sharding.batches import decode, encode, encode_range
-from phantomdb.core._ext.storage.sharding.state import TIMESTAMP_RANGE
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.sharding import TIMESTAMP_RANGE, decode, encode, encode_range
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.sharding.messages import IS_SORTED, Part, Read, decode_page, encode_request
 from phantomdb.core.storage.sharding.participant import Participant

@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 
 from phantomdb.cluster.groups.stores import bytes_of
-from phantomdb.core._ext.storage.engine.control import COMPACT, LOG
+from phantomdb.core._ext.storage.engine import COMPACT, LOG
 from phantomdb.core.storage import limits
 from tests.support.cluster.servers import eventually
 from tests.support.storage.replicas import Node

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from phantomdb.cluster._ext.commit_queues import Batch
+from phantomdb.cluster._ext import Batch
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.tasks import Future, Tasks
 from phantomdb.cluster.transactions.local_commits import FEW, LocalCommits
-from phantomdb.core._ext.storage.sharding.placer import SmallCommit
+from phantomdb.core._ext.storage.sharding import SmallCommit
 
 
 class Batches(LocalCommits):

@@ -19,9 +19,9 @@ from phantomdb.cluster.messages import AnyMessage, Append
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.local_commits import Done, LocalCommits
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.sharding.placer import SmallCommit
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.sharding import SmallCommit
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, RetryableConflict
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.node.peer import Peer

@@ -35,7 +35,7 @@ from phantomdb.protocol.servers import host_of
 from phantomdb.query.roles import Role
 from phantomdb.query.values import Kind
 from phantomdb.server import keys
-from phantomdb.server._ext.relaying import Framing
+from phantomdb.server._ext import Framing
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node import loop
 from phantomdb.server.node.shadows import frames, links

@@ -15,7 +15,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from phantomdb.cluster._ext.leases import FollowerLeases, LockLease
+from phantomdb.cluster._ext import FollowerLeases, LockLease
 from phantomdb.cluster.groups.placement import even_followers
 from phantomdb.cluster.locks.link import Link
 from phantomdb.cluster.locks.remote import RemoteTerm

@@ -15,20 +15,20 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.disk.files import BridgedFileSystem, PosixFileSystem
-from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
-from phantomdb.core._ext.storage.probes.value_log import ValueLogProbe
-from phantomdb.core._ext.storage.sstable.table import TableCacheHandle, TableHandle
-from phantomdb.core._ext.storage.sstable.writer import write_table
-from phantomdb.core._ext.storage.tree.compaction import (
+from phantomdb.core._ext.storage.disk import BridgedFileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.memtable import MemtableHandle
+from phantomdb.core._ext.storage.probes import ValueLogProbe
+from phantomdb.core._ext.storage.sstable import TableCacheHandle, TableHandle, write_table
+from phantomdb.core._ext.storage.tree import (
     Cancel,
     CompactionCancelled,
     CompactionResult,
     RateLimiter,
+    Retention,
     ValueLogHandle,
+    joined_tombstones,
     write_tables,
 )
-from phantomdb.core._ext.storage.tree.retention import Retention, joined_tombstones
 from phantomdb.core.errors import InvalidArgument, StorageError
 from phantomdb.core.storage.filesystems import FaultyFileSystem
 from phantomdb.core.storage.memory_disk import MemoryFileSystem

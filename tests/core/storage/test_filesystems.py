@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from phantomdb.core import errors
-from phantomdb.core._ext.storage.disk.files import CREATE, READ, WRITE, BridgedFileSystem
+from phantomdb.core._ext.storage.disk import CREATE, READ, WRITE, BridgedFileSystem
 from phantomdb.core.storage.filesystems import SECTOR_BYTES, FaultyFileSystem, FileSystemLike, MemoryFileSystem
 
 Mode = Literal["lost", "kept", "torn"]

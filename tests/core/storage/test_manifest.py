@@ -15,8 +15,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.disk.files import CREATE, BridgedFileSystem, PosixFileSystem
-from phantomdb.core._ext.storage.hashing import crc32c_of
+from phantomdb.core._ext.storage import crc32c_of
+from phantomdb.core._ext.storage.disk import CREATE, BridgedFileSystem, PosixFileSystem
 from phantomdb.core.errors import (
     CorruptionError,
     DatabaseClosed,

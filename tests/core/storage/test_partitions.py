@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from phantomdb.core._ext.storage.hashing import hash_prefix_of
+from phantomdb.core._ext.storage import hash_prefix_of
 from phantomdb.core.storage import picker
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.options import Options

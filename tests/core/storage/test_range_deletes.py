@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.store import Store

@@ -7,9 +7,8 @@ from typing import Any
 
 import pytest
 
-from phantomdb.core._ext.storage.disk.files import BridgedFileSystem
-from phantomdb.core._ext.storage.sstable.salvage import find_block, unpack_block, unpack_piece
-from phantomdb.core._ext.storage.sstable.writer import write_table
+from phantomdb.core._ext.storage.disk import BridgedFileSystem
+from phantomdb.core._ext.storage.sstable import find_block, unpack_block, unpack_piece, write_table
 from phantomdb.core.errors import CorruptionError, NewerFormat
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.filesystems import MemoryFileSystem

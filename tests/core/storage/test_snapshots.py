@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import Engine, KeySpace
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage import snapshots
 from phantomdb.core.storage.filesystems import MemoryFileSystem

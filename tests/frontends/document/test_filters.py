@@ -17,7 +17,7 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, DocumentError, InvalidRegex
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
-from phantomdb.query._ext.rows.documents.matcher import Matcher
+from phantomdb.query._ext.rows.documents import Matcher
 from tests.support.documents import model as document_model
 from tests.support.documents.values import BSON_LEAVES, NAMES, documents
 

@@ -16,10 +16,11 @@ from bson.errors import InvalidDocument
 from hypothesis import given, settings
 
 import phantomdb
-from phantomdb.core._ext.codec import document, key_tuple
+from phantomdb.core._ext import codec as document
+from phantomdb.core._ext import codec as key_tuple
 from phantomdb.core.errors import CorruptionError
 from phantomdb.frontends.document import values
-from phantomdb.query._ext.values import document_order
+from phantomdb.query._ext import values as document_order
 from phantomdb.query.values import Kind
 from tests.support.documents.values import BSON_LEAVES, LEAVES, ONLY_IN_DOCUMENTS, documents
 

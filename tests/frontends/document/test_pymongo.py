@@ -36,7 +36,7 @@ from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.embedded.database import Database
 from phantomdb.frontends.document.wire.connection import DocumentConnection
 from phantomdb.query.roles import Role
-from phantomdb.server._ext.sending import UNREAD_BYTES
+from phantomdb.server._ext import UNREAD_BYTES
 from phantomdb.server.admission.client import Client, Origin
 from phantomdb.server.keys import FILE_NAME, KeyRing, add
 from phantomdb.server.node import gate

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.frontends.graphql._ext import graphql_text
+from phantomdb.frontends.graphql import _ext as graphql_text
 from phantomdb.frontends.graphql.lifting import DocumentLifter
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.planning.compiler import Compiler

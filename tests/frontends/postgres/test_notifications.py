@@ -13,7 +13,7 @@ import pytest
 
 import phantomdb
 import phantomdb.aio
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import DatabaseClosed
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
 from phantomdb.query import errors

@@ -11,7 +11,7 @@ import pytest
 import phantomdb
 import phantomdb.dbapi
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.query._ext.rows.rows_fields import RowsFields
+from phantomdb.query._ext.rows import RowsFields
 from phantomdb.query.enforcement.rows import GuardedRows
 from phantomdb.query.errors import UndefinedColumn
 

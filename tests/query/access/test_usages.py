@@ -3,7 +3,7 @@
 import subprocess
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.query.catalog.catalog import MAIN_ID
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, object_key
 from tests.support.paths import TESTS

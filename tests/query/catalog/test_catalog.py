@@ -11,8 +11,8 @@ from unittest.mock import Mock
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTooOld
 from phantomdb.query.catalog import storage
 from phantomdb.query.catalog.catalog import MAIN_ID, PUBLIC_ID, Catalog

@@ -13,7 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, counter_key

@@ -15,7 +15,7 @@ import pytest
 
 import phantomdb
 from phantomdb import errors
-from phantomdb.core._ext.storage.engine import feed
+from phantomdb.core._ext.storage import engine as feed
 from phantomdb.core.storage.reserve import Reserve
 from phantomdb.query.consumers import stream
 from tests.support.attached import owned

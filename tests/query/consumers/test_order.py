@@ -12,7 +12,7 @@ import pytest
 import phantomdb
 from phantomdb.core.storage.feed import open_feed
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.query._ext.rows.writing.write_order import read_marks
+from phantomdb.query._ext.rows.writing import read_marks
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.tables.sharding import shard_tables
 from tests.simulator.local_groups import LocalGroups

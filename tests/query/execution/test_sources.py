@@ -14,7 +14,7 @@ import pytest
 import phantomdb
 import phantomdb.dbapi
 from phantomdb.frontends.sql.frontend import SqlSession
-from phantomdb.query._ext.rows.arrow.reader import ArrowReader
+from phantomdb.query._ext.rows.arrow import ArrowReader
 from phantomdb.query.errors import NumericTooWide, StatementCancelled, StatementTimeout
 from phantomdb.query.execution.sources import TransactionSource
 from phantomdb.query.executors.vector import table_reading

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from phantomdb.query import context
-from phantomdb.query._ext.values.kernels import dates
+from phantomdb.query._ext.values import kernels as dates
 from phantomdb.query.errors import (
     DatetimeOutOfRange,
     DivisionByZero,

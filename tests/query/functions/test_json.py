@@ -17,7 +17,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.query._ext.text import json_text
+from phantomdb.query._ext import text as json_text
 from phantomdb.query.errors import (
     ArraySubscriptError,
     InvalidParameterValue,

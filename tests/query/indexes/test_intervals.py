@@ -8,7 +8,7 @@ import random
 import pytest
 
 import phantomdb
-from phantomdb.query._ext.rows.interval_grid import Grid
+from phantomdb.query._ext.rows import Grid
 from phantomdb.query.indexes.keys import OrderedKeys
 from phantomdb.query.values import BYTES, INT
 

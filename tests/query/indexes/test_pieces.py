@@ -10,11 +10,10 @@ from typing import Any, NamedTuple
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.errors import RetryableConflict
-from phantomdb.query._ext.rows.index_search import EntryReader
-from phantomdb.query._ext.rows.pieces import EntryBatch, pieces_of
+from phantomdb.query._ext.rows import EntryBatch, EntryReader, pieces_of
 from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.catalog.objects import Index, Table
 from phantomdb.query.indexes.keys import after

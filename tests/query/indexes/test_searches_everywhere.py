@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.sharding.batches import writes_of
+from phantomdb.core._ext.storage.sharding import writes_of
 from phantomdb.query.tables.sharding import shard_tables
 from tests.simulator.local_groups import LocalGroups
 from tests.support.indexes import column

@@ -18,8 +18,7 @@ import phantomdb
 from phantomdb.errors import IntegrityViolation
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query import memory_account as account
-from phantomdb.query._ext.rows.spilling.holding import set_free_bytes
-from phantomdb.query._ext.rows.spilling.spool import spooled
+from phantomdb.query._ext.rows.spilling import set_free_bytes, spooled
 from phantomdb.query.values import JSON_NULL, Interval
 from tests.support.sql.database import sql_database
 from tests.support.type_samples import SAMPLES, SETUP

@@ -14,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.query._ext.rows.spilling.holding import set_free_bytes
+from phantomdb.query._ext.rows.spilling import set_free_bytes
 from phantomdb.query.errors import OutOfQueryMemory
 from phantomdb.query.memory.workspace import Workspace
 

@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.query._ext.values.field_path import EQUAL, EXACT, NUMBER, FieldMismatch
+from phantomdb.query._ext.values import EQUAL, EXACT, NUMBER, FieldMismatch
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.builder import Builder
 from phantomdb.query.sessions.session import Session

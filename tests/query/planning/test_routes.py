@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.sharding.placement import Rule
+from phantomdb.core._ext.storage.sharding import Rule
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.frontends.sql.routes import Destination, NotLearned, TextRoutes
 from phantomdb.query.catalog.keys import ROWS_PREFIX

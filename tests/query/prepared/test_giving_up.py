@@ -15,7 +15,7 @@ import pandas as pd
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.codec.record import RecordCodec
+from phantomdb.core._ext.codec import RecordCodec
 from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.document.calls import fast as fast_documents
 from phantomdb.frontends.graphql.lifting import Template

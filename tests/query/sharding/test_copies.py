@@ -10,7 +10,7 @@ from contextlib import suppress
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import GroupUnavailable, RetryableConflict
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS

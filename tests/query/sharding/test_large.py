@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import LimitExceeded, RetryableConflict
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.storage.sharding.participant import Participant

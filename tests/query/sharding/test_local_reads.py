@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, ROOT

@@ -12,7 +12,7 @@ from msgspec import msgpack
 import phantomdb
 from phantomdb.cluster.searches import answering, asking
 from phantomdb.cluster.searches.messages import Attachment, Request, Task
-from phantomdb.core._ext.storage.sharding.batches import encode_range
+from phantomdb.core._ext.storage.sharding import encode_range
 from phantomdb.core.storage.sharding import pushdown
 from phantomdb.core.storage.sharding.messages import Read, encode_request, join
 from phantomdb.core.storage.sharding.router import MustWait

@@ -8,7 +8,7 @@ from uuid import UUID
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.sharding.placement import Rule, rule_bytes
+from phantomdb.core._ext.storage.sharding import Rule, rule_bytes
 from phantomdb.core.errors import CorruptionError, RetryableConflict
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.storage.transactions import Isolation

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.sharding.placement import Rule, rule_bytes, with_rule_for_nulls
+from phantomdb.core._ext.storage.sharding import Rule, rule_bytes, with_rule_for_nulls
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES
 from phantomdb.query.errors import UniqueViolation

@@ -21,7 +21,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from phantomdb.core._ext.codec import document
+from phantomdb.core._ext import codec as document
 from phantomdb.query.errors import MemoryBudgetExceeded
 from phantomdb.query.support.budgets import Budget, charged_to, current_budget, require_room_to_encode, run_within
 from phantomdb.query.support.cancellation import Cancellation
@@ -185,7 +185,7 @@ def test_loading_a_module_is_neither_counted_nor_interrupted(tmp_path: Path, mon
 @pytest.mark.parametrize("allocator", ["pymalloc", "malloc", "malloc_debug"])
 def test_objects_are_counted_whichever_allocator_python_was_started_with(allocator: str) -> None:
     program = """if True:
-        from phantomdb.core._ext.support.budget import Budget, charged_to
+        from phantomdb.core._ext.support import Budget, charged_to
         with charged_to(budget := Budget(1 << 30)):
             held = [bytes(100) for _ in range(100_000)], bytes(10_000_000)
         assert 20_000_000 < budget.used_bytes < 40_000_000, budget.used_bytes"""

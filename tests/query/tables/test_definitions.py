@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import RetryableConflict, SnapshotTooOld
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX

@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.query._ext.values.row_expressions import interval_key
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.query._ext.values import interval_key
 from phantomdb.query.errors import UniqueViolation
 from phantomdb.query.values import Interval, Kind
 from phantomdb.query.values.ordering import MICROSECONDS_PER_DAY, equal_intervals

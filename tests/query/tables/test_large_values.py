@@ -15,8 +15,8 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.hashing import hash_of
+from phantomdb.core._ext.storage import hash_of
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import CorruptionError, RetryableConflict
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_LARGE_VALUES

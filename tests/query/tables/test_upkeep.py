@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import DiskFull, RetryableConflict
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.catalog import constraints, definition

@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.codec import document
+from phantomdb.core._ext import codec as document
 from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.query.values import Interval
 from tests.support.tables.values import DECIMALS, DOCUMENTS, INTERVALS, TEXTS, same

@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
+from phantomdb.core._ext.codec import KeyCodec
 from phantomdb.core.errors import CorruptionError, PhantomError
 from phantomdb.query.values import Interval, Kind
 from tests.support.tables.values import KINDS, VALUES, any_order, compare_rows, order_of, same

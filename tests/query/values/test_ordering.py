@@ -11,7 +11,7 @@ from uuid import UUID
 
 import pytest
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
+from phantomdb.core._ext.codec import KeyCodec
 from phantomdb.query.values import ANY, DOUBLE, INT, INTERVAL, JSON_NULL, TEXT, Interval, Kind, Type, array, char
 from phantomdb.query.values.ordering import is_plain, sort_key
 

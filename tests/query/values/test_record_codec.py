@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.codec.record import RecordCodec
+from phantomdb.core._ext.codec import RecordCodec
 from phantomdb.core.errors import CorruptionError, InvalidArgument, PhantomError
 from phantomdb.query.values import JSON_NULL, Interval, Kind
 from tests.support.tables.values import KINDS, VALUES, same

@@ -12,7 +12,7 @@ import pytest
 import phantomdb
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.protocol.types import type_of_wire, type_to_wire
-from phantomdb.query._ext.text.containers import write_record
+from phantomdb.query._ext.text import write_record
 from phantomdb.query.catalog.codec import decode, encode
 from phantomdb.query.catalog.objects import Column
 from phantomdb.query.errors import InvalidTextRepresentation, UndefinedFunction

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from phantomdb.server._ext import rounds
+from phantomdb.server import _ext as rounds
 from phantomdb.server.interpreter import SwitchInterval
 
 

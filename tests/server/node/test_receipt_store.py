@@ -10,7 +10,7 @@ from contextlib import AbstractContextManager, closing, contextmanager
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.protocol.values import packed, unpacked
 from phantomdb.server.admission.authentication import LOCAL
 from tests.support.server.mongo_sessions import Session

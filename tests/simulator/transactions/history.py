@@ -18,7 +18,7 @@ from typing import Literal, NamedTuple
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core._ext.storage.sharding.batches import decode
+from phantomdb.core._ext.storage.sharding import decode
 from phantomdb.core.errors import PhantomError
 from tests.simulator.invariants import Violation
 

@@ -18,7 +18,7 @@ from phantomdb.cluster.runtime.messaging import DECODERS, Messaging
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.tasks import Future
 from phantomdb.cluster.work import Call
-from phantomdb.core._ext.storage.sharding.leading import LeadingEngine
+from phantomdb.core._ext.storage.sharding import LeadingEngine
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.router import ROOT
 from phantomdb.core.storage.store import Store

@@ -12,9 +12,8 @@ from msgspec.structs import replace
 
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.draining import QUICK_LOOK_S
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.sharding.batches import decode, encode, encode_range
-from phantomdb.core._ext.storage.sharding.leading import Checks
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.sharding import Checks, decode, encode, encode_range
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.sharding.messages import (
     HAS_INTENTS,

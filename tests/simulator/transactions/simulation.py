@@ -26,9 +26,7 @@ from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.tasks import Coro
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import logger
-from phantomdb.core._ext.storage.sharding.batches import decode
-from phantomdb.core._ext.storage.sharding.leading import LeadingEngine
-from phantomdb.core._ext.storage.sharding.state import TIMESTAMP_RANGE
+from phantomdb.core._ext.storage.sharding import TIMESTAMP_RANGE, LeadingEngine, decode
 from phantomdb.core.errors import (
     CommitUnknown,
     GroupUnavailable,

@@ -10,7 +10,7 @@ from functools import lru_cache
 from msgspec import Struct
 
 from phantomdb.query import context
-from phantomdb.query._ext.values.timestamps import is_infinite
+from phantomdb.query._ext.values import is_infinite
 from phantomdb.query.errors import (
     InvalidDatetime,
 )

@@ -11,8 +11,8 @@ from operator import mul, truediv
 from typing import Any, TypeVar
 
 from phantomdb.query import context
-from phantomdb.query._ext.values.kernels.dates import UNITS
-from phantomdb.query._ext.values.timestamps import is_infinite, microseconds_between, moved
+from phantomdb.query._ext.values import is_infinite, microseconds_between, moved
+from phantomdb.query._ext.values.kernels import UNITS
 from phantomdb.query.errors import (
     DatetimeOutOfRange,
     DivisionByZero,

@@ -9,7 +9,7 @@ from contextvars import ContextVar
 from decimal import Decimal
 from typing import Literal, TypeVar
 
-from phantomdb.query._ext.values.numerics import scale_of
+from phantomdb.query._ext.values import scale_of
 from phantomdb.query.errors import InvalidParameterValue, InvalidTextRepresentation, NullValueNotAllowed
 from phantomdb.query.support.pattern import pattern
 from phantomdb.query.values import JSON_NULL, JsonNull

@@ -6,7 +6,7 @@ import re
 from decimal import ROUND_DOWN, Decimal
 from functools import lru_cache
 
-from phantomdb.query._ext.values.numerics import DIGITS_AFTER_POINT_MAX, DIGITS_BEFORE_POINT_MAX
+from phantomdb.query._ext.values import DIGITS_AFTER_POINT_MAX, DIGITS_BEFORE_POINT_MAX
 from phantomdb.query.errors import (
     DivisionByZero,
     FeatureNotSupported,

@@ -8,8 +8,7 @@ from itertools import accumulate, chain, groupby, islice, pairwise, repeat
 from typing import Any, TypeVar
 
 from phantomdb.query import context
-from phantomdb.query._ext.rows.spilling.sorter import Sorter
-from phantomdb.query._ext.rows.spilling.spool import spooled
+from phantomdb.query._ext.rows.spilling import Sorter, spooled
 from phantomdb.query.executors.rows.sorted_aggregates import StateMaker
 from phantomdb.query.executors.rows.window_calls import WindowFunction
 from phantomdb.query.functions.frames import Shift, require_offset

@@ -9,7 +9,7 @@ import pytest
 
 import phantomdb
 from phantomdb.frontends.sql.frontend import SqlSession
-from phantomdb.query._ext.prepared.statements import DirectRun
+from phantomdb.query._ext.prepared import DirectRun
 from phantomdb.query.prepared.statements import Prepared
 
 TABLES = """

@@ -13,7 +13,7 @@ from typing import Any
 import pyarrow as pa
 import pytest
 
-from phantomdb.query._ext.values.numerics import scale_of
+from phantomdb.query._ext.values import scale_of
 from phantomdb.query.arrow import columns as vector_values
 from phantomdb.query.executors.vector.connections import Stream
 from phantomdb.query.executors.vector.executor import VectorExecutor

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from nacl.public import Box, PrivateKey, PublicKey
 
 from phantomdb.protocol import curve, frames
-from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol._ext import Frames
 
 Change = Callable[[str, bytes], bytes]  # takes the name and the right bytes of a field
 CLIENT_FIELDS = (

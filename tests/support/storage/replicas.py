@@ -10,7 +10,7 @@ from typing import Any
 import phantomdb
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from tests.support.waiting import until
 

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 import phantomdb
-from phantomdb.core._ext.storage import census
+from phantomdb.core._ext import storage as census
 from phantomdb.core.errors import DatabaseLocked, InvalidArgument, LimitExceeded, RetryableConflict, SnapshotTooOld
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from tests.support.blocks import outside

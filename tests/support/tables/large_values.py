@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.query.catalog.keys import ID_BYTES, LARGE_VALUES, ROWS_PREFIX, id_prefix
 
 LARGE_BYTES = 8192  # a value is large if it has more

@@ -9,8 +9,7 @@ from contextlib import contextmanager
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.sharding.batches import decode
-from phantomdb.core._ext.storage.sharding.leading import LeadingEngine
+from phantomdb.core._ext.storage.sharding import LeadingEngine, decode
 from phantomdb.core.storage.sharding.router import ROOT
 from phantomdb.query.catalog.keys import id_range
 from phantomdb.query.catalog.objects import Table

@@ -19,9 +19,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ...support.platform cimport mutex_t
-from .read_set cimport ReadSet
-from .runs cimport RunFolder
+from phantomdb.core._ext.support cimport mutex_t
 
 cdef enum:                           # the modes of a row's lock, as bits
     FOR_KEY_SHARE = 1

@@ -7,19 +7,12 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp
 
-from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
-from ..shards cimport AREA_BYTES
-from ..cursors.cursor cimport compare_keys
-from ..hashing cimport key_hash
-from ..interpreter cimport PyThreadState, release_gil, restore_gil
-from ...support.platform cimport mutex_lock, mutex_trylock, mutex_unlock
-from .read_set cimport (READ_EXISTS, ReadKey, read_set_add_key, read_set_begin_range, read_set_find, read_set_flag_key,
-                        read_set_free, read_set_has_key, read_set_has_range, read_set_key, read_set_key_count,
-                        read_set_new, read_set_range, read_set_range_count)
-from .spilled_keys cimport (Spill, spill_begin, spill_free, spill_install, spill_is_due, spill_write, spilled_free,
-                            spilled_has_key, spilled_has_key_in)
-from ...support.status cimport CONFLICT, INVALID, NO_OFFSET, error_detail, fail
+from phantomdb.core._ext.storage cimport (AREA_BYTES, Operation, PyThreadState, key_hash, operation_get, release_gil,
+                                          restore_gil)
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.cursors cimport compare_keys
+from phantomdb.core._ext.support cimport (CONFLICT, INVALID, NO_OFFSET, error_detail, fail, mutex_lock, mutex_trylock,
+                                          mutex_unlock)
 
 cdef size_t NO_LIMIT = <size_t> 1 << 40  # intents stem from reads and writes, which have their own limits
 

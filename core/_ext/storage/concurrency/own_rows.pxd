@@ -2,8 +2,7 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from ..cursors.cursor cimport Cursor, RangeTombstone
-from .write_set cimport WriteSet
+from phantomdb.core._ext.storage.cursors cimport Cursor, RangeTombstone
 
 # A cursor over the transaction's current writes, all with timestamp `ts`. A key whose last write deleted it, by key or
 # by range, has KIND_DELETE. If there are no writes in [start, stop), `*out` is NULL and the result is 0. The cursor

@@ -16,11 +16,9 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy
 
-from ..census cimport OWN_ROWS, count_birth, count_death
-from ..cursors.cursor cimport Cursor, compare_keys
-from ..owned_bytes cimport OwnedBytes, owned_equals, owned_set
-from ...support.status cimport NO_MEMORY, NO_OFFSET, fail
-from .write_set cimport Undone, WriteSet, undone_interval, write_set_count, write_set_cursor, write_set_may_have
+from phantomdb.core._ext.storage cimport OWN_ROWS, OwnedBytes, count_birth, count_death, owned_equals, owned_set
+from phantomdb.core._ext.storage.cursors cimport Cursor, compare_keys
+from phantomdb.core._ext.support cimport NO_MEMORY, NO_OFFSET, fail
 
 cdef struct OwnRows:
     Cursor cursor                    # first: a pointer to it is a pointer to the whole

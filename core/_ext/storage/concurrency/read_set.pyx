@@ -23,13 +23,11 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp, memcpy, memset
 
-from ...support.budget cimport counted_free, counted_realloc
-from ..census cimport READ_SET, count_birth, count_death
-from ..shards cimport AREA_BYTES
-from ..cursors.cursor cimport compare_keys
-from ..hashing cimport key_hash, prefix_of_hash
-from ..owned_bytes cimport OwnedBytes, key_after, owned_set
-from ...support.status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
+from phantomdb.core._ext.support cimport (INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, counted_free, counted_realloc,
+                                          fail, raise_status)
+from phantomdb.core._ext.storage cimport (AREA_BYTES, READ_SET, OwnedBytes, count_birth, count_death, key_after,
+                                          key_hash, owned_set, prefix_of_hash)
+from phantomdb.core._ext.storage.cursors cimport compare_keys
 
 cdef enum:
     MAX_AREAS = 64

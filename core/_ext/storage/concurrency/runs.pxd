@@ -10,10 +10,10 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..cursors.cursor cimport Cursor, VersionRef
-from ..disk.files cimport FileSystemHandle
-from ..owned_bytes cimport OwnedBytes
-from ..sstable.table cimport Table, TableCache
+from phantomdb.core._ext.storage.cursors cimport Cursor, VersionRef
+from phantomdb.core._ext.storage.disk cimport FileSystemHandle
+from phantomdb.core._ext.storage cimport OwnedBytes
+from phantomdb.core._ext.storage.sstable cimport Table, TableCache
 
 cdef struct RunFolder:               # where an engine's transactions keep their runs; constant
     FileSystemHandle *fs

@@ -11,18 +11,13 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport free, malloc, realloc
 from libc.string cimport strlen
 
-from ..cursors.cursor cimport Cursor, VersionRef, compare_keys
-from ..disk.files cimport fs_unlink
-from ..guard cimport guard_enter, guard_exit
-from ..hashing cimport key_hash
-from ..cursors.merge cimport merge_cursor
-from ..owned_bytes cimport owned_set
-from ...support.platform cimport add_u64, monotonic_ns
-from ...support.status cimport NO_MEMORY, NO_OFFSET, OK, fail
-from ..sstable.table cimport Table, table_get, table_new, table_release
-from ..sstable.cursor cimport own_table_cursor
-from ..sstable.writer cimport (TableOptions, TableSummary, SstWriter, sst_writer_add, sst_writer_finish,
-                               sst_writer_free, sst_writer_open, sst_writer_size)
+from phantomdb.core._ext.storage.cursors cimport Cursor, VersionRef, compare_keys, merge_cursor
+from phantomdb.core._ext.storage.disk cimport fs_unlink
+from phantomdb.core._ext.storage cimport guard_enter, guard_exit, key_hash, owned_set
+from phantomdb.core._ext.support cimport NO_MEMORY, NO_OFFSET, OK, add_u64, fail, monotonic_ns
+from phantomdb.core._ext.storage.sstable cimport (SstWriter, Table, TableOptions, TableSummary, own_table_cursor,
+                                                  sst_writer_add, sst_writer_finish, sst_writer_free, sst_writer_open,
+                                                  sst_writer_size, table_get, table_new, table_release)
 
 cdef extern from "<unistd.h>" nogil:
     int getpid()

@@ -8,8 +8,6 @@
 from libc.stddef cimport size_t
 from libc.stdint cimport uint64_t
 
-from .read_set cimport ReadKey, ReadSet
-from .runs cimport RunFolder, Runs
 
 cdef struct SpilledKeys:             # what ReadSet.spilled points to
     Runs runs                        # of each, the positions up to Run.last count

@@ -8,17 +8,13 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy, memset
 
-from ..cursors.cursor cimport Cursor, VersionRef, compare_keys
-from ..guard cimport guard_enter, guard_exit
-from ..memtable.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_cursor, memtable_entry_bytes,
-                                  memtable_insert, memtable_new, memtable_release)
-from ...support.platform cimport add_u64
-from ..sstable.block cimport KIND_PUT
-from ..sstable.cursor cimport tables_cursor
-from ..sstable.table cimport Table, table_get, table_retain
-from ...support.status cimport NO_MEMORY, NO_OFFSET, fail
-from .read_set cimport ReadKey, ReadSet, read_set_filter
-from .runs cimport Run, RunFolder, Runs, runs_add, runs_free, runs_join, runs_rollback
+from phantomdb.core._ext.storage.cursors cimport Cursor, VersionRef, compare_keys
+from phantomdb.core._ext.storage cimport guard_enter, guard_exit
+from phantomdb.core._ext.storage.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_cursor,
+                                                   memtable_entry_bytes, memtable_insert, memtable_new,
+                                                   memtable_release)
+from phantomdb.core._ext.support cimport NO_MEMORY, NO_OFFSET, add_u64, fail
+from phantomdb.core._ext.storage.sstable cimport KIND_PUT, Table, table_get, table_retain, tables_cursor
 
 cdef enum:
     CUT_RANK = 1000                  # plus its index, of a cut run: no neighbour has that rank, so it is never merged

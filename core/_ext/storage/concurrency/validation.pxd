@@ -2,10 +2,8 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from .intents cimport Intents
-from ..cursors.gaps cimport Gaps
-from .read_set cimport ReadSet
-from ..tree.view cimport View
+from phantomdb.core._ext.storage.cursors cimport Gaps
+from phantomdb.core._ext.storage.tree cimport View
 
 # What a commit must check under the commit lock.
 cdef struct Validation:

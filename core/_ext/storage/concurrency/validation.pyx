@@ -5,17 +5,12 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free
 from libc.string cimport memcpy
 
-from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_RANGE_DELETE
-from .intents cimport intents_check, intents_check_reads
-from ..cursors.cursor cimport VersionRef
-from ..cursors.gaps cimport gaps_find
-from ..hashing cimport key_hash
-from ..owned_bytes cimport OwnedBytes
-from .read_set cimport READ_EXISTS, read_set_key, read_set_key_count, read_set_range, read_set_range_count
-from ..shards cimport AREA_BYTES, RULES_PREFIX, TABLES_PREFIX, Sharding, may_be_sharded, may_reach_groups
-from ...support.status cimport CONFLICT, NO_OFFSET, fail
-from ..tree.view cimport view_changed_key, view_changed_range, view_get
+from phantomdb.core._ext.storage cimport (AREA_BYTES, RULES_PREFIX, TABLES_PREFIX, Operation, OwnedBytes, Sharding,
+                                          key_hash, may_be_sharded, may_reach_groups, operation_get)
+from phantomdb.core._ext.storage.sstable cimport KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.cursors cimport VersionRef, gaps_find
+from phantomdb.core._ext.support cimport CONFLICT, NO_OFFSET, fail
+from phantomdb.core._ext.storage.tree cimport view_changed_key, view_changed_range, view_get
 
 
 cdef inline uint32_t _partition_of(const View *view, uint32_t hash_prefix) noexcept nogil:

@@ -14,10 +14,8 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef
-from ..cursors.gaps cimport Gaps
-from ..memtable.memtable cimport Memtable
-from .runs cimport RunFolder, Runs, runs_last
+from phantomdb.core._ext.storage.cursors cimport Cursor, Gaps, RangeTombstone, VersionRef
+from phantomdb.core._ext.storage.memtable cimport Memtable
 
 cdef enum:
     # charged against the limit for each operation besides its encoded bytes: its nodes in the index

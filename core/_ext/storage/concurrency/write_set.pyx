@@ -27,21 +27,16 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free, realloc
 from libc.string cimport memcmp, memset
 
-from ...support.budget cimport counted_free, counted_realloc
-from ..batch cimport Operation, operation_get, operation_put, operation_size, varint_size
-from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..census cimport WRITE_SET, count_birth, count_death
-from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
-from ..cursors.gaps cimport gaps_clear, gaps_cut, gaps_free
-from ..hashing cimport key_hash, prefix_of_hash
-from ..interpreter cimport PyThreadState, release_gil, restore_gil
-from ..memtable.memtable cimport (memtable_add_tombstone, memtable_cursor, memtable_find_tombstones, memtable_get,
-                                  memtable_insert, memtable_new, memtable_release)
-from ..cursors.tombstones cimport TombstoneSearch, fragment_search
-from ...support.platform cimport add_u64, load_u64, sub_u64
-from .runs cimport RunFolder, Runs, runs_add, runs_cursor, runs_free, runs_get, runs_join, runs_rollback
-from ...support.status cimport (CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, WRITE_SET_FULL, fail,
-                                raise_status)
+from phantomdb.core._ext.support cimport (CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, WRITE_SET_FULL,
+                                          add_u64, counted_free, counted_realloc, fail, load_u64, raise_status, sub_u64)
+from phantomdb.core._ext.storage cimport (WRITE_SET, Operation, PyThreadState, count_birth, count_death, key_hash,
+                                          operation_get, operation_put, operation_size, prefix_of_hash, release_gil,
+                                          restore_gil, varint_size)
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.cursors cimport (Cursor, RangeTombstone, TombstoneSearch, VersionRef, compare_keys,
+                                                  fragment_search, gaps_clear, gaps_cut, gaps_free)
+from phantomdb.core._ext.storage.memtable cimport (memtable_add_tombstone, memtable_cursor, memtable_find_tombstones,
+                                                   memtable_get, memtable_insert, memtable_new, memtable_release)
 
 cdef uint64_t LAST_SEQUENCE = <uint64_t> 0xFFFFFFFFFFFFFFFF
 cdef size_t REUSED_WRITE_BYTES = 65536                         # by write_set_clear

@@ -4,7 +4,7 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy, memset
 
-from ...support.platform cimport get_u32, get_u64
+from phantomdb.core._ext.support cimport get_u32, get_u64
 
 cdef extern from *:
     uint32_t bswap32 "__builtin_bswap32"(uint32_t value) noexcept nogil

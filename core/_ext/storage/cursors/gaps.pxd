@@ -8,8 +8,8 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..owned_bytes cimport OwnedBytes, key_after, owned_set
-from ...support.platform cimport mutex_t
+from phantomdb.core._ext.storage cimport OwnedBytes, key_after, owned_set
+from phantomdb.core._ext.support cimport mutex_t
 
 cdef enum:
     MAX_GAPS = 16

@@ -4,9 +4,9 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy
 
-from .cursor cimport bound_word, compare_keys
-from ..owned_bytes cimport OwnedBytes, owned_set
-from ...support.platform cimport load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock, store_u32
+from phantomdb.core._ext.storage cimport OwnedBytes, owned_set
+from phantomdb.core._ext.support cimport (load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock,
+                                          store_u32)
 
 
 cdef Gaps *gaps_new() noexcept nogil:

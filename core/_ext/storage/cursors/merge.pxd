@@ -2,7 +2,6 @@
 # tables and one cursor per deeper level, over all partitions.
 from libc.stddef cimport size_t
 
-from .cursor cimport Cursor
 
 # Takes ownership of the cursors in `sources`: they are freed with the merge, or at once if it returns NULL. A single
 # source is returned as it is. If two sources have the same (key, ts), the one with the smaller index wins.

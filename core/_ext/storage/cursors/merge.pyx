@@ -17,8 +17,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcmp, memset
 
-from ..census cimport MERGE_CURSOR, count_birth, count_death
-from .cursor cimport Cursor, bound_word, compare_positions, key_word
+from phantomdb.core._ext.storage cimport MERGE_CURSOR, count_birth, count_death
 
 cdef struct HeapItem:                # one source in the heap
     uint64_t prefix                  # 8 bytes of the cursor's key, big-endian, padded with zeros

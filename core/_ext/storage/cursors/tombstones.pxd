@@ -3,7 +3,6 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .cursor cimport RangeTombstone, compare_keys
 
 cdef struct TombstoneIndex           # immutable; of the first entries of an array, which its owner passes to each call
 

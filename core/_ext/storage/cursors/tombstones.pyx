@@ -13,8 +13,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc, qsort, realloc
 from libc.string cimport memcpy
 
-from ...support.status cimport NO_MEMORY, NO_OFFSET, fail
-from .cursor cimport RangeTombstone, compare_keys
+from phantomdb.core._ext.support cimport NO_MEMORY, NO_OFFSET, fail
 
 cdef enum:
     SHORTEST_RUN = 8

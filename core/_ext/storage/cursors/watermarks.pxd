@@ -11,8 +11,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from .cursor cimport compare_keys
-from ...support.platform cimport load_u32, mutex_t, mutex_trylock, mutex_unlock, store_u32
+from phantomdb.core._ext.support cimport load_u32, mutex_t, mutex_trylock, mutex_unlock, store_u32
 
 cdef enum:
     MOST_WATERMARKS = 16

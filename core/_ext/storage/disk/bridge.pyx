@@ -18,8 +18,9 @@ from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from ...support.status cimport (CLOSED, CORRUPTION, EXISTS, FAILED, INVALID, IO_ERROR, LOCKED, NEWER_FORMAT, NO_MEMORY,
-                                NO_OFFSET, NO_SPACE, NOT_FOUND, TOO_LARGE, error_detail, fail, fail_errno)
+from phantomdb.core._ext.support cimport (CLOSED, CORRUPTION, EXISTS, FAILED, INVALID, IO_ERROR, LOCKED, NEWER_FORMAT,
+                                          NOT_FOUND, NO_MEMORY, NO_OFFSET, NO_SPACE, TOO_LARGE, error_detail, fail,
+                                          fail_errno)
 
 cdef extern from "Python.h":
     int PyThreadState_SetAsyncExc(unsigned long thread_id, PyObject *error) noexcept

@@ -15,14 +15,10 @@ from libc.stdlib cimport calloc, free
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from .bridge cimport (bridged_allocate, bridged_close, bridged_names, bridged_open, bridged_pread, bridged_pwrite,
-                       bridged_size, bridged_sync, bridged_truncate, fail_exception)
-from ..census cimport OPEN_FILE, count_birth, count_death
-from .folders cimport (HeldFolder, Member, Place, folder_call, folder_enter, folder_leave, folder_lock, folder_make,
-                       folder_names, folders_forget, member_close, member_join, place_find)
-from ...support.status cimport (BUSY, CLOSED, CORRUPTION, INVALID, LOCKED, NO_MEMORY, NO_OFFSET, fail, fail_errno,
-                                raise_status)
-from ...support.system cimport file_system_type, read_cached, reserve_space, sync_all, sync_data
+from phantomdb.core._ext.storage cimport OPEN_FILE, count_birth, count_death
+from phantomdb.core._ext.support cimport (BUSY, CLOSED, CORRUPTION, INVALID, LOCKED, NO_MEMORY, NO_OFFSET, fail,
+                                          fail_errno, file_system_type, raise_status, read_cached, reserve_space,
+                                          sync_all, sync_data)
 
 cdef extern from *:
     "static __thread int phantomdb_forbids_reads;"

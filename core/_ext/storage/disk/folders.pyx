@@ -22,9 +22,9 @@ from libc.string cimport memcpy, strncmp
 from posix.stat cimport fstat, struct_stat
 from posix.unistd cimport close, usleep
 
-from ...support.platform cimport (add_u32, full_fence, load_u32, mutex_init, mutex_lock, mutex_t, mutex_unlock,
-                                  store_u32, sub_u32)
-from ...support.status cimport CLOSED, NO_OFFSET, OK, fail, fail_errno, raise_status
+from phantomdb.core._ext.support cimport (CLOSED, NO_OFFSET, OK, add_u32, fail, fail_errno, full_fence, load_u32,
+                                          mutex_init, mutex_lock, mutex_t, mutex_unlock, raise_status, store_u32,
+                                          sub_u32)
 
 cdef extern from "fcntl.h" nogil:
     int c_fcntl "fcntl"(int descriptor, int command, ...) noexcept

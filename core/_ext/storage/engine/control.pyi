@@ -3,9 +3,9 @@
 from typing import Any, Final, Self, final
 
 from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
-from phantomdb.core._ext.storage.sstable.table import TableCacheHandle, TableHandle
-from phantomdb.core._ext.storage.tree.compaction import ValueLogHandle
+from phantomdb.core._ext.storage.memtable import MemtableHandle
+from phantomdb.core._ext.storage.sstable import TableCacheHandle, TableHandle
+from phantomdb.core._ext.storage.tree import ValueLogHandle
 
 FLUSH: Final[int]
 """Work flag: an immutable memtable waits."""

@@ -10,24 +10,21 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy
 
-from ..tree.compaction cimport ValueLogHandle
-from .engine cimport WORK_COMPACT, WORK_FLUSH, WORK_LOG, WORK_STOP, Engine
-from ..cursors.gaps cimport gaps_clear
-from ..guard cimport guard_poll, guard_synchronize
-from ..limits cimport TIMESTAMP_LOGICAL_BITS
-from ..log.writer cimport (Log, log_begin_prepared, log_bytes, log_current_segment, log_durable_lsn, log_end_lsn,
-                           log_prepare, log_release, log_wait_durable)
-from ..log.segments cimport (SegmentPool, segment_free, segment_grain, segments_lock, segments_prepare, segments_unlink,
-                             segments_unlock)
-from ..memtable.memtable cimport Memtable, MemtableHandle, memtable_retain
-from ...support.platform cimport (add_u32, add_u64, coarse_unix_ms, condition_broadcast, condition_wait_ms, full_fence,
-                                  load_u32, load_u64, monotonic_ns, mutex_lock, mutex_unlock, store_u32, store_u64,
-                                  sub_u32)
-from ..shards cimport Sharding, next_stamp
-from ...support.status cimport FAILED, INVALID, NO_OFFSET, READ_ONLY, fail, raise_status
-from ..sstable.table cimport Table, TableCacheHandle, TableHandle, table_retain
-from ..value_log.values cimport value_log_newest, value_log_remove, value_log_roll, value_log_sync
-from ..tree.view cimport Level, Partition, View, view_gather_tombstones, view_new, view_release
+from phantomdb.core._ext.storage.tree cimport (Level, Partition, ValueLogHandle, View, view_gather_tombstones, view_new,
+                                               view_release)
+from phantomdb.core._ext.storage.cursors cimport gaps_clear
+from phantomdb.core._ext.storage cimport TIMESTAMP_LOGICAL_BITS, Sharding, guard_poll, guard_synchronize, next_stamp
+from phantomdb.core._ext.storage.log cimport (Log, SegmentPool, log_begin_prepared, log_bytes, log_current_segment,
+                                              log_durable_lsn, log_end_lsn, log_prepare, log_release, log_wait_durable,
+                                              segment_free, segment_grain, segments_lock, segments_prepare,
+                                              segments_unlink, segments_unlock)
+from phantomdb.core._ext.storage.memtable cimport Memtable, MemtableHandle, memtable_retain
+from phantomdb.core._ext.support cimport (FAILED, INVALID, NO_OFFSET, READ_ONLY, add_u32, add_u64, coarse_unix_ms,
+                                          condition_broadcast, condition_wait_ms, fail, full_fence, load_u32, load_u64,
+                                          monotonic_ns, mutex_lock, mutex_unlock, raise_status, store_u32, store_u64,
+                                          sub_u32)
+from phantomdb.core._ext.storage.sstable cimport Table, TableCacheHandle, TableHandle, table_retain
+from phantomdb.core._ext.storage.value_log cimport value_log_newest, value_log_remove, value_log_roll, value_log_sync
 
 FLUSH, COMPACT, LOG, STOP = WORK_FLUSH, WORK_COMPACT, WORK_LOG, WORK_STOP
 

@@ -10,22 +10,15 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..sstable.cache cimport Cache
-from ..concurrency.intents cimport Intents
-from ..disk.files cimport FileSystem
-from ..cursors.gaps cimport DeadKeys, Gaps
-from ..guard cimport Guard
-from ..log.writer cimport Log
-from ...support.platform cimport condition_t, mutex_t
-from .quorum cimport Quorum
-from ..concurrency.read_set cimport ReadSet
-from ..concurrency.runs cimport RunFolder
-from ...support.status cimport ErrorDetail
-from ..sstable.table cimport TableCache
-from ..concurrency.validation cimport Validation
-from ..value_log.values cimport ValueLog
-from ..tree.view cimport View
-from ..cursors.watermarks cimport Watermarks
+from phantomdb.core._ext.storage.sstable cimport Cache, TableCache
+from phantomdb.core._ext.storage.concurrency cimport Intents, ReadSet, RunFolder, Validation
+from phantomdb.core._ext.storage.disk cimport FileSystem
+from phantomdb.core._ext.storage.cursors cimport DeadKeys, Gaps, Watermarks
+from phantomdb.core._ext.storage cimport Guard
+from phantomdb.core._ext.storage.log cimport Log
+from phantomdb.core._ext.support cimport ErrorDetail, condition_t, mutex_t
+from phantomdb.core._ext.storage.value_log cimport ValueLog
+from phantomdb.core._ext.storage.tree cimport View
 
 cdef enum Durability:
     DURABILITY_NONE = 0              # handed to the operating system: survives kill -9

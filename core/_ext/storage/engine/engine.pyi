@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Final, Self
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.disk import FileSystem
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.core.storage.sharding.routing import Routing
 
 DURABILITIES: Final[dict[str, int]]

@@ -15,35 +15,30 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free, realloc
 from posix.unistd cimport write
 
-from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
-from ..sstable.cache cimport cache_free, cache_new, cache_set_budget
-from ..concurrency.intents cimport Intents, intents_add, intents_are_large, intents_free, intents_holder, intents_spill
-from ..disk.files cimport FileSystem
-from .full_disk cimport refuse_growing_batch
-from ..cursors.gaps cimport DeadKeys, gaps_add, gaps_cut, gaps_free, gaps_new
-from ..guard cimport guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
-from ..hashing cimport key_hash
-from .late cimport LATE_HASH_PREFIX, late_add_room, late_note, late_timestamp
-from ..limits cimport MAX_MEMTABLES, MAX_PARTITIONS
-from ..log.writer cimport log_append, log_close, log_current_segment, log_end_lsn, log_wait_durable
-from ..memtable.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone, memtable_entry_bytes,
-                                  memtable_insert, memtable_new, memtable_prefetch, memtable_release)
-from ...support.platform cimport (add_u32, add_u64, condition_broadcast, condition_destroy, condition_init,
-                                  condition_wait_ms, full_fence, load_u32, load_u64, monotonic_ns, mutex_destroy,
-                                  mutex_init, mutex_lock, mutex_trylock, mutex_unlock, sleep_us, store_ptr, store_u32,
-                                  store_u64, sub_u32, watch_forks)
-from .quorum cimport quorum_free, quorum_wait
-from ..shards cimport NEEDS_GRANT, RULES_PREFIX, Sharding, next_stamp, note_rule
-from ...support.status cimport (BUSY, CLOSED, COMMIT_UNKNOWN, CONFLICT, FAILED, FORKED, INVALID, NOT_LEADER, NO_MEMORY,
-                                NO_OFFSET, RAISED, READ_ONLY, SNAPSHOT_TOO_OLD, TOO_LARGE, error_detail, fail,
-                                raise_status)
-from ...support.status import keep_raised
-from ..sstable.table cimport table_cache_free, table_cache_new
-from ..engine.speculative cimport is_speculative
-from ..concurrency.validation cimport validate
-from ..value_log.values cimport ValuePointer, value_log_close, value_log_new
-from ..tree.view cimport Partition, View, view_changed_range, view_new, view_release, view_with_memtable
+from phantomdb.core._ext.storage cimport (MAX_MEMTABLES, MAX_PARTITIONS, NEEDS_GRANT, RULES_PREFIX, Operation, Sharding,
+                                          guard_defer, guard_enter, guard_exit, guard_free, guard_new,
+                                          guard_synchronize, key_hash, next_stamp, note_rule, operation_get)
+from phantomdb.core._ext.storage.sstable cimport (KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE, cache_free, cache_new,
+                                                  cache_set_budget, table_cache_free, table_cache_new)
+from phantomdb.core._ext.storage.concurrency cimport (Intents, intents_add, intents_are_large, intents_free,
+                                                      intents_holder, intents_spill, validate)
+from phantomdb.core._ext.storage.disk cimport FileSystem
+from phantomdb.core._ext.storage.cursors cimport DeadKeys, gaps_add, gaps_cut, gaps_free, gaps_new
+from phantomdb.core._ext.storage.log cimport log_append, log_close, log_current_segment, log_end_lsn, log_wait_durable
+from phantomdb.core._ext.storage.memtable cimport (MEMTABLE_MIN_CAPACITY, Memtable, memtable_add_tombstone,
+                                                   memtable_entry_bytes, memtable_insert, memtable_new,
+                                                   memtable_prefetch, memtable_release)
+from phantomdb.core._ext.support cimport (BUSY, CLOSED, COMMIT_UNKNOWN, CONFLICT, FAILED, FORKED, INVALID, NOT_LEADER,
+                                          NO_MEMORY, NO_OFFSET, RAISED, READ_ONLY, SNAPSHOT_TOO_OLD, TOO_LARGE, add_u32,
+                                          add_u64, condition_broadcast, condition_destroy, condition_init,
+                                          condition_wait_ms, error_detail, fail, full_fence, load_u32, load_u64,
+                                          monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_trylock,
+                                          mutex_unlock, raise_status, sleep_us, store_ptr, store_u32, store_u64,
+                                          sub_u32, watch_forks)
+from phantomdb.core._ext.support import keep_raised
+from phantomdb.core._ext.storage.value_log cimport ValuePointer, value_log_close, value_log_new
+from phantomdb.core._ext.storage.tree cimport (Partition, View, view_changed_range, view_new, view_release,
+                                               view_with_memtable)
 
 cdef extern from *:
     "static const uint32_t *phantomdb_fork_counter(void) { return &phantomdb_fork_generation; }"

@@ -21,23 +21,19 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcmp
 
-from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
-from ..cursors.cursor cimport Cursor, RangeTombstone, compare_keys
-from .engine cimport Engine, is_inherited
-from ..guard cimport guard_enter, guard_exit
-from ...codec.keys cimport PREFIX_BYTES
-from .keyspace cimport load_value, read_key
-from ..log.writer cimport Log, log_current_segment, log_end_lsn, log_oldest_segment, log_pin, log_unpin
-from ..log.reader cimport LogCursor, log_cursor_close, log_cursor_next, log_cursor_open, log_cursor_refresh
-from ..log.segments cimport segments_lock, segments_unlock
-from ..cursors.merge cimport merge_cursor
-from ...support.platform cimport (add_u32, condition_wait_ms, load_ptr, load_u32, load_u64, monotonic_ns, mutex_lock,
-                                  mutex_unlock, sub_u32)
-from ...support.status cimport CLOSED, FEED_LOST, NO_MEMORY, NO_OFFSET, fail, raise_status
-from ..cursors.tombstones cimport WANTS_ALL, TombstoneSearch, tombstone_search
-from ..tree.view cimport (Partition, View, view_find_tombstones, view_release, view_retain, view_source_limit,
-                          view_sources)
+from phantomdb.core._ext.storage cimport Operation, guard_enter, guard_exit, operation_get
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.cursors cimport (WANTS_ALL, Cursor, RangeTombstone, TombstoneSearch, compare_keys,
+                                                  merge_cursor, tombstone_search)
+from phantomdb.core._ext.codec cimport PREFIX_BYTES
+from phantomdb.core._ext.storage.log cimport (Log, LogCursor, log_current_segment, log_cursor_close, log_cursor_next,
+                                              log_cursor_open, log_cursor_refresh, log_end_lsn, log_oldest_segment,
+                                              log_pin, log_unpin, segments_lock, segments_unlock)
+from phantomdb.core._ext.support cimport (CLOSED, FEED_LOST, NO_MEMORY, NO_OFFSET, add_u32, condition_wait_ms, fail,
+                                          load_ptr, load_u32, load_u64, monotonic_ns, mutex_lock, mutex_unlock,
+                                          raise_status, sub_u32)
+from phantomdb.core._ext.storage.tree cimport (Partition, View, view_find_tombstones, view_release, view_retain,
+                                               view_source_limit, view_sources)
 
 
 cdef enum:

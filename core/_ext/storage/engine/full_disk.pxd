@@ -5,12 +5,9 @@
 from libc.stddef cimport size_t
 from libc.stdint cimport int64_t, uint64_t
 
-from ..batch cimport Operation, operation_get
-from .engine cimport Engine
-from ...support.platform cimport load_u32
-from ..shards cimport TABLES_PREFIX
-from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
-from ...support.status cimport NO_OFFSET, NO_SPACE, fail
+from phantomdb.core._ext.storage cimport TABLES_PREFIX, Operation, operation_get
+from phantomdb.core._ext.support cimport NO_OFFSET, NO_SPACE, fail, load_u32
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_RANGE_DELETE
 
 cdef enum:
     KEY_VALUE_PREFIX = 0x6B          # k: the keyspace of db.kv

@@ -2,8 +2,7 @@
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .engine cimport Engine
-from ...codec.keys cimport Key
+from phantomdb.core._ext.codec cimport Key
 
 # A growing buffer of encoded operations on its way to a commit.
 cdef struct Payload:

@@ -11,22 +11,17 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memset
 
-from ..batch cimport operation_put, operation_size
-from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..cursors.cursor cimport VersionRef
-from .engine cimport DURABILITY_COMMIT, Engine
-from .full_disk cimport growth_of, refuse_growth
-from ..guard cimport guard_enter, guard_exit
-from ..hashing cimport key_hash, prefix_of_hash
-from ...codec.keys cimport (Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, input_close, input_open, key_build,
-                            key_free)
-from ...support.platform cimport load_ptr, load_u64
-from .routed cimport routes_commit, routes_key, routes_range, routing_of
-from .scan cimport Scan, open_scan
-from ..shards cimport PLACED_PREFIX, TABLES_PREFIX, Sharding
-from ...support.status cimport BUSY, CORRUPTION, NO_OFFSET, SNAPSHOT_CLOSED, TOO_LARGE, fail, raise_status
-from ..value_log.values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read, value_log_sync
-from ..tree.view cimport View, view_changed_range, view_get, view_prefetch
+from phantomdb.core._ext.storage cimport (PLACED_PREFIX, TABLES_PREFIX, Sharding, guard_enter, guard_exit, key_hash,
+                                          operation_put, operation_size, prefix_of_hash)
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.cursors cimport VersionRef
+from phantomdb.core._ext.codec cimport (MAX_VALUE_BYTES, PREFIX_BYTES, Input, Key, bound_build, input_close, input_open,
+                                        key_build, key_free)
+from phantomdb.core._ext.support cimport (BUSY, CORRUPTION, NO_OFFSET, SNAPSHOT_CLOSED, TOO_LARGE, fail, load_ptr,
+                                          load_u64, raise_status)
+from phantomdb.core._ext.storage.value_log cimport (VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read,
+                                                    value_log_sync)
+from phantomdb.core._ext.storage.tree cimport View, view_changed_range, view_get, view_prefetch
 
 cdef object INNERMOST                # C variables, which the import sets: every call reads them
 cdef set KEYS_IN_SESSION
@@ -455,7 +450,7 @@ cdef class KeySpace(Reader):
                 payload_add(self.engine, &payload, self.prefix, key, value)
                 entries += ENTRY_BYTES
                 if payload.size + entries > max_bytes and (self.engine.quorum == NULL or self.engine.has_router):
-                    from ..transactions.large_batch import write_all  # that cimports this
+                    from phantomdb.core._ext.storage.transactions import write_all  # that cimports this
                     return write_all(self.engine, self.prefix, payload.data[:payload.size], rest)
             if payload.size:
                 commit_payload(self.engine, payload.data, payload.size)

@@ -12,13 +12,11 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..batch cimport Operation
-from ..sstable.block cimport KIND_PUT
-from ..cursors.cursor cimport bswap64
-from ..hashing cimport key_hash
-from ..memtable.memtable cimport Memtable, memtable_entry_bytes, memtable_insert
-from ...support.platform cimport get_u64
-from ..shards cimport LATE_PREFIX
+from phantomdb.core._ext.storage cimport LATE_PREFIX, Operation, key_hash
+from phantomdb.core._ext.storage.sstable cimport KIND_PUT
+from phantomdb.core._ext.storage.cursors cimport bswap64
+from phantomdb.core._ext.storage.memtable cimport Memtable, memtable_entry_bytes, memtable_insert
+from phantomdb.core._ext.support cimport get_u64
 
 cdef enum:
     LATE_HASH_PREFIX = 1

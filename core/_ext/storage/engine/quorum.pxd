@@ -1,8 +1,8 @@
 # Commits of a replicated database that wait until a majority has them. An engine that is not replicated has none.
 from libc.stdint cimport uint32_t, uint64_t
 
-from ..log.writer cimport Log
-from ...support.platform cimport condition_t, mutex_t
+from phantomdb.core._ext.storage.log cimport Log
+from phantomdb.core._ext.support cimport condition_t, mutex_t
 
 cdef enum:
     OPEN = 1                         # the outcome of a commit that still waits

@@ -10,10 +10,10 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free
 from posix.unistd cimport write
 
-from ..log.writer cimport Log, log_wait_durable
-from ...support.platform cimport (add_u32, condition_destroy, condition_init, condition_signal, condition_wait_ms,
-                                  monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_unlock)
-from ...support.status cimport COMMIT_UNKNOWN, NO_OFFSET, fail
+from phantomdb.core._ext.storage.log cimport Log, log_wait_durable
+from phantomdb.core._ext.support cimport (COMMIT_UNKNOWN, NO_OFFSET, add_u32, condition_destroy, condition_init,
+                                          condition_signal, condition_wait_ms, fail, monotonic_ns, mutex_destroy,
+                                          mutex_init, mutex_lock, mutex_unlock)
 
 
 cdef Quorum *quorum_new(uint64_t timeout_ms) noexcept nogil:

@@ -10,15 +10,14 @@ from libc.string cimport memcpy
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 
-from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_POINTER
-from .engine cimport DURABILITY_COMMIT, Engine
-from ...codec.keys cimport MAX_VALUE_BYTES
-from ..log.writer cimport log_current_segment, log_open
-from ..memtable.memtable cimport Memtable
-from ...support.platform cimport get_u64, mutex_lock, mutex_unlock, store_u32
-from ...support.status cimport CORRUPTION, NOT_FOUND, NO_MEMORY, NO_OFFSET, error_detail, fail, raise_status
-from ..value_log.values cimport ValuePointer, value_log_adopt, value_log_read, value_log_sync
+from phantomdb.core._ext.storage cimport Operation, operation_get
+from phantomdb.core._ext.storage.sstable cimport KIND_POINTER
+from phantomdb.core._ext.codec cimport MAX_VALUE_BYTES
+from phantomdb.core._ext.storage.log cimport log_current_segment, log_open
+from phantomdb.core._ext.storage.memtable cimport Memtable
+from phantomdb.core._ext.support cimport (CORRUPTION, NOT_FOUND, NO_MEMORY, NO_OFFSET, error_detail, fail, get_u64,
+                                          mutex_lock, mutex_unlock, raise_status, store_u32)
+from phantomdb.core._ext.storage.value_log cimport ValuePointer, value_log_adopt, value_log_read, value_log_sync
 
 
 cdef int _check_value(Engine engine, const Operation *operation) noexcept nogil:

@@ -2,10 +2,9 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..cursors.cursor cimport Cursor
-from .engine cimport Engine
-from ..concurrency.read_set cimport ReadSet
-from ..shards cimport Sharding, may_be_sharded, may_reach_groups
+from phantomdb.core._ext.storage.cursors cimport Cursor
+from phantomdb.core._ext.storage.concurrency cimport ReadSet
+from phantomdb.core._ext.storage cimport Sharding, may_be_sharded, may_reach_groups
 
 cdef inline bint routes_key(Engine engine, const char *key, size_t key_size) noexcept nogil:
     return engine.has_rules and may_be_sharded(<Sharding *> engine.sharding, key, key_size)

@@ -7,14 +7,13 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, realloc
 from libc.string cimport memcpy
 
-from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_PUT, KIND_RANGE_DELETE
-from ..cursors.cursor cimport KEY_SLACK_BYTES, compare_keys
-from ..guard cimport guard_enter, guard_exit
-from ..concurrency.read_set cimport read_set_key, read_set_key_count, read_set_range, read_set_range_count
-from ..shards cimport RULES_PREFIX
-from ...support.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, RAISED, fail, raise_status
-from ...support.status import keep_raised
+from phantomdb.core._ext.storage cimport RULES_PREFIX, Operation, guard_enter, guard_exit, operation_get
+from phantomdb.core._ext.storage.sstable cimport KIND_PUT, KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.cursors cimport KEY_SLACK_BYTES, compare_keys
+from phantomdb.core._ext.storage.concurrency cimport (read_set_key, read_set_key_count, read_set_range,
+                                                      read_set_range_count)
+from phantomdb.core._ext.support cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, RAISED, fail, raise_status
+from phantomdb.core._ext.support import keep_raised
 
 cdef struct Pages:
     Cursor cursor                    # first: a pointer to it is a pointer to the whole

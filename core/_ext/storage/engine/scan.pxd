@@ -2,11 +2,9 @@
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..cursors.cursor cimport Cursor, RangeTombstone
-from .engine cimport Engine
-from ..tree.read_cursor cimport ReadCursor
-from ..tree.view cimport View
-from ..concurrency.write_set cimport WriteSet
+from phantomdb.core._ext.storage.cursors cimport Cursor, RangeTombstone
+from phantomdb.core._ext.storage.tree cimport ReadCursor, View
+from phantomdb.core._ext.storage.concurrency cimport WriteSet
 
 cdef struct Row:                     # offsets into the buffer of a Scan
     size_t key_offset

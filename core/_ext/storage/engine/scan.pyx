@@ -15,23 +15,16 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc, realloc
 from libc.string cimport memcpy
 
-from ..sstable.block cimport KIND_POINTER
-from ..cursors.cursor cimport Cursor, RangeTombstone
-from .engine cimport Engine, is_inherited
-from ..cursors.gaps cimport DeadKeys, gaps_add, gaps_new
-from ..guard cimport guard_enter, guard_exit
-from ...codec.keys cimport Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, key_free
-from ..cursors.merge cimport merge_cursor
-from ...support.platform cimport load_ptr, load_u64
-from ..tree.read_cursor cimport (ReadCursor, read_cursor_add_watermark, read_cursor_free, read_cursor_new,
-                                 read_cursor_next)
-from .routed cimport pages_cursor, routes_range, routing_of
-from ..shards cimport HASH_SLOT_COUNT
-from ...support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, raise_status
-from ..engine.speculative cimport is_speculative
-from ..value_log.values cimport ValuePointer, value_log_read
-from ..tree.view cimport View, view_release, view_retain, view_source_limit, view_sources
-from ..cursors.watermarks cimport watermarks_find
+from phantomdb.core._ext.storage.sstable cimport KIND_POINTER
+from phantomdb.core._ext.storage.cursors cimport (Cursor, DeadKeys, RangeTombstone, gaps_add, gaps_new, merge_cursor,
+                                                  watermarks_find)
+from phantomdb.core._ext.storage cimport HASH_SLOT_COUNT, guard_enter, guard_exit
+from phantomdb.core._ext.codec cimport MAX_VALUE_BYTES, PREFIX_BYTES, Key, bound_build, key_free
+from phantomdb.core._ext.support cimport CORRUPTION, NO_MEMORY, NO_OFFSET, fail, load_ptr, load_u64, raise_status
+from phantomdb.core._ext.storage.tree cimport (ReadCursor, View, read_cursor_add_watermark, read_cursor_free,
+                                               read_cursor_new, read_cursor_next, view_release, view_retain,
+                                               view_source_limit, view_sources)
+from phantomdb.core._ext.storage.value_log cimport ValuePointer, value_log_read
 
 cdef enum:
     SCAN_FIRST_ROWS = 24

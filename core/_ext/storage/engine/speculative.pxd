@@ -1,9 +1,8 @@
 # Speculative snapshots, which have commits that are logged but not durable yet; see transactions/speculation.pyx.
 from libc.stdint cimport uint64_t
 
-from .engine cimport Engine
-from ...support.platform cimport load_u64
-from ..shards cimport Sharding
+from phantomdb.core._ext.support cimport load_u64
+from phantomdb.core._ext.storage cimport Sharding
 
 # Such commits may still be lost, so nothing that outlasts the reader may be derived from the snapshot.
 cdef inline bint is_speculative(Engine engine, uint64_t snapshot) noexcept nogil:

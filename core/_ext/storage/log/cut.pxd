@@ -1,7 +1,6 @@
 # Cuts off the end of the log. See log/cut.pyx.
 from libc.stdint cimport uint64_t
 
-from .writer cimport Log
 
 # Removes the records from position `lsn` on, where a record must begin; the log continues there. The caller holds the
 # commit lock. On return, the cut and everything before it are on disk. After a failure, either nothing has changed or

@@ -17,13 +17,10 @@ from libc.stdlib cimport calloc, free
 from libc.stddef cimport size_t
 from libc.string cimport memset
 
-from ..disk.files cimport OPEN_WRITE, FileHandle, file_close, file_pwrite, file_sync, fs_open, fs_sync_dir
-from .writer cimport LOG_HEADER_BYTES, Log, log_begin_prepared, log_begin_syncing, log_end_syncing
-from .reader cimport HIGHEST_LSN, LogRecord, SegmentReader, log_reader_close, log_reader_open, log_reader_record
-from .segments cimport (LOG_PATH_BYTES, Segment, log_path, segment_free, segments_lock, segments_prepare,
-                        segments_unlink, segments_unlock)
-from ...support.platform cimport mutex_lock, mutex_unlock, store_u32, store_u64
-from ...support.status cimport INVALID, NOT_FOUND, NO_MEMORY, NO_OFFSET, fail
+from phantomdb.core._ext.storage.disk cimport (OPEN_WRITE, FileHandle, file_close, file_pwrite, file_sync, fs_open,
+                                               fs_sync_dir)
+from phantomdb.core._ext.support cimport (INVALID, NOT_FOUND, NO_MEMORY, NO_OFFSET, fail, mutex_lock, mutex_unlock,
+                                          store_u32, store_u64)
 
 cdef enum:
     ERASED_BYTES = 1 << 18           # at a time

@@ -6,9 +6,8 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..disk.files cimport FileHandle, FileSystem, FileSystemHandle
-from ..hashing cimport crc32c
-from .writer cimport LOG_RECORD_HEADER_BYTES
+from phantomdb.core._ext.storage.disk cimport FileHandle, FileSystem, FileSystemHandle
+from phantomdb.core._ext.storage cimport crc32c
 
 cdef enum:
     LOG_FORMAT_VERSION = 1           # written to disk

@@ -4,7 +4,7 @@ import os
 from collections.abc import Iterator
 from typing import final
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core._ext.storage.disk import FileSystem
 
 @final
 class LogSegment:

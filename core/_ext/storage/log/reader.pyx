@@ -17,13 +17,11 @@ from libc.stdlib cimport calloc, free, malloc
 from libc.stddef cimport size_t
 from libc.string cimport memcmp, memcpy, memset
 
-from ..census cimport LOG_CURSOR, count_birth, count_death
-from ..disk.files cimport OPEN_READ, FileSystem, FileSystemHandle, file_close, file_pread, file_size, fs_open
-from ..hashing cimport crc32c
-from .writer cimport LOG_HEADER_BYTES, LOG_RECORD_HEADER_BYTES
-from .segments cimport LOG_PATH_BYTES, log_path
-from ...support.platform cimport get_u32, get_u64, put_u32, put_u64
-from ...support.status cimport CORRUPTION, NEWER_FORMAT, NO_MEMORY, NO_OFFSET, NOT_FOUND, fail, raise_status
+from phantomdb.core._ext.storage cimport LOG_CURSOR, count_birth, count_death, crc32c
+from phantomdb.core._ext.storage.disk cimport (OPEN_READ, FileSystem, FileSystemHandle, file_close, file_pread,
+                                               file_size, fs_open)
+from phantomdb.core._ext.support cimport (CORRUPTION, NEWER_FORMAT, NOT_FOUND, NO_MEMORY, NO_OFFSET, fail, get_u32,
+                                          get_u64, put_u32, put_u64, raise_status)
 
 cdef enum:
     HEADER_CRC_OFFSET = 48

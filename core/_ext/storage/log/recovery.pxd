@@ -2,8 +2,7 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from ..disk.files cimport FileSystemHandle
-from .writer cimport log_apply
+from phantomdb.core._ext.storage.disk cimport FileSystemHandle
 
 cdef struct RecoveredSegment:
     uint64_t number

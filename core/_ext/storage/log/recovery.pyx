@@ -30,11 +30,8 @@ from libc.stdlib cimport calloc, free, malloc
 from libc.stddef cimport size_t
 from libc.string cimport memset
 
-from ..disk.files cimport FileSystemHandle
-from .writer cimport LOG_HEADER_BYTES, log_apply
-from .reader cimport (BEFORE_ALL, HIGHEST_LSN, NO_BOUND, LogRecord, SegmentReader, log_damaged, log_reader_close,
-                      log_reader_open, log_reader_record, log_reader_search)
-from ...support.status cimport IO_ERROR, NO_MEMORY, NO_OFFSET, fail, fail_errno
+from phantomdb.core._ext.storage.disk cimport FileSystemHandle
+from phantomdb.core._ext.support cimport IO_ERROR, NO_MEMORY, NO_OFFSET, fail, fail_errno
 
 
 cdef int log_list(FileSystemHandle *fs, const char *directory, uint64_t **numbers, size_t *count) noexcept nogil:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core._ext.storage.disk import FileSystem
 
 def replay_log(
     file_system: FileSystem, directory: str, first_segment: int, apply: Callable[[int, int, bytes], bool]

@@ -7,13 +7,8 @@ from libc.stdlib cimport free
 from libc.stddef cimport size_t
 from libc.string cimport memset
 
-from ..disk.files cimport FileSystem
-from .writer cimport LOG_HEADER_BYTES
-from .reader cimport (BEFORE_ALL, HIGHEST_LSN, NO_BOUND, LogCursor, LogRecord, SegmentReader, log_cursor_close,
-                      log_cursor_next, log_cursor_open, log_reader_close, log_reader_open, log_reader_record,
-                      log_reader_search, log_record_bytes)
-from .recovery cimport Recovery, log_list, log_recover, log_recovery_free
-from ...support.status cimport FAILED, NO_OFFSET, fail, raise_status
+from phantomdb.core._ext.storage.disk cimport FileSystem
+from phantomdb.core._ext.support cimport FAILED, NO_OFFSET, fail, raise_status
 
 
 cdef int _apply(void *context, uint64_t segment, uint64_t lsn, uint64_t commit_ts, const char *payload,

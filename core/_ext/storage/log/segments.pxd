@@ -2,8 +2,8 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from ..disk.files cimport FileHandle, FileSystemHandle
-from ...support.platform cimport mutex_t
+from phantomdb.core._ext.storage.disk cimport FileHandle, FileSystemHandle
+from phantomdb.core._ext.support cimport mutex_t
 
 cdef enum:
     LOG_PATH_BYTES = 4096            # room for a path, including its terminator

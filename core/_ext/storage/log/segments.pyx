@@ -11,11 +11,12 @@ from libc.stdint cimport int64_t, uint64_t
 from libc.stdlib cimport calloc, free
 from libc.stddef cimport size_t
 
-from ..disk.files cimport (OPEN_CREATE, OPEN_WRITE, FileSystemHandle, file_allocate, file_close, file_map, file_size,
-                           file_truncate, fs_open, fs_rename, fs_sync_dir, fs_unlink)
-from ..interpreter cimport PyThreadState, release_gil, restore_gil
-from ...support.platform cimport mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock
-from ...support.status cimport INVALID, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail
+from phantomdb.core._ext.storage.disk cimport (OPEN_CREATE, OPEN_WRITE, FileSystemHandle, file_allocate, file_close,
+                                               file_map, file_size, file_truncate, fs_open, fs_rename, fs_sync_dir,
+                                               fs_unlink)
+from phantomdb.core._ext.storage cimport PyThreadState, release_gil, restore_gil
+from phantomdb.core._ext.support cimport (INVALID, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail, mutex_destroy,
+                                          mutex_init, mutex_lock, mutex_trylock, mutex_unlock)
 
 cdef extern from "string.h" nogil:
     char *strdup(const char *text) noexcept

@@ -15,9 +15,8 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..disk.files cimport FileSystemHandle
-from .segments cimport Segment, SegmentPool
-from ...support.platform cimport condition_t, mutex_t
+from phantomdb.core._ext.storage.disk cimport FileSystemHandle
+from phantomdb.core._ext.support cimport condition_t, mutex_t
 
 cdef enum:
     LOG_HEADER_BYTES = 64

@@ -37,20 +37,14 @@ from libc.stdlib cimport calloc, free, realloc
 from libc.stddef cimport size_t
 from libc.string cimport memcpy, memset
 
-from ..census cimport LOG, count_birth, count_death
-from ..disk.files cimport (OPEN_WRITE, FileHandle, FileSystemHandle, file_close, file_pwrite, file_sync, file_truncate,
-                           fs_open, fs_sync_dir)
-from ..hashing cimport crc32c
-from .cut cimport log_has_tail
-from .reader cimport SegmentHeader, log_header_put, log_record_bytes, log_seed
-from .recovery cimport RecoveredSegment, Recovery, log_list, log_recover, log_recovery_free
-from .segments cimport (LOG_PATH_BYTES, Segment, log_path, segment_free, segment_grain, segments_free, segments_init,
-                        segments_lock, segments_prepare, segments_recycle, segments_unlink, segments_unlock)
-from ...support.platform cimport (condition_broadcast, condition_destroy, condition_init, condition_wait, load_u32,
-                                  load_u64, monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_unlock, prefetch,
-                                  put_u32, put_u64, store_u32, store_u64)
-from ...support.status cimport (FAILED, FEED_LOST, INVALID, NOT_FOUND, NO_MEMORY, NO_OFFSET, TOO_LARGE, error_detail,
-                                fail)
+from phantomdb.core._ext.storage cimport LOG, count_birth, count_death, crc32c
+from phantomdb.core._ext.storage.disk cimport (OPEN_WRITE, FileHandle, FileSystemHandle, file_close, file_pwrite,
+                                               file_sync, file_truncate, fs_open, fs_sync_dir)
+from phantomdb.core._ext.support cimport (FAILED, FEED_LOST, INVALID, NOT_FOUND, NO_MEMORY, NO_OFFSET, TOO_LARGE,
+                                          condition_broadcast, condition_destroy, condition_init, condition_wait,
+                                          error_detail, fail, load_u32, load_u64, monotonic_ns, mutex_destroy,
+                                          mutex_init, mutex_lock, mutex_unlock, prefetch, put_u32, put_u64, store_u32,
+                                          store_u64)
 
 cdef enum:
     MAX_PAYLOAD_BYTES = 0xFFFFFF00

@@ -9,8 +9,8 @@ from libc.stddef cimport size_t
 from libc.string cimport memset
 from posix.mman cimport MAP_ANONYMOUS, MAP_FAILED, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE, mmap, munmap
 
-from ...support.platform cimport HUGE_PAGE_BYTES, add_u32, load_u32, store_u32, sub_u32, swap_ptr
-from ...support.system cimport advise_huge_pages
+from phantomdb.core._ext.support cimport (HUGE_PAGE_BYTES, add_u32, advise_huge_pages, load_u32, store_u32, sub_u32,
+                                          swap_ptr)
 
 cdef enum:
     LARGE_BYTES = 2 * HUGE_PAGE_BYTES

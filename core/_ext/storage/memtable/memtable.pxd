@@ -14,9 +14,8 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef
-from ..cursors.tombstones cimport TombstoneIndex, TombstoneSearch
-from ...support.platform cimport mutex_t
+from phantomdb.core._ext.storage.cursors cimport Cursor, RangeTombstone, TombstoneIndex, TombstoneSearch, VersionRef
+from phantomdb.core._ext.support cimport mutex_t
 
 cdef enum:
     MEMTABLE_MAX_HEIGHT = 12

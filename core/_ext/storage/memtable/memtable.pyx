@@ -31,22 +31,14 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy, memset
 
-from ..census cimport MEMTABLE, MEMTABLE_CURSOR, count_birth, count_death
-from ..cursors.cursor cimport KEY_SLACK_BYTES, Cursor, RangeTombstone, VersionRef
-from ..cursors.tombstones cimport (TombstoneIndex, TombstoneSearch, tombstone_index_extend, tombstone_index_free,
-                                   tombstones_find)
-from ..hashing cimport key_hash
-from .arena cimport arena_map, arena_unmap
-from .node cimport (HEIGHT_BITS, LINKS_BYTES, MAX_NODE_KEY_BYTES, Node, Version, node_at, node_bytes, node_has_key,
-                    node_height, node_key, node_key_size, node_precedes, version_above, version_at, version_bytes,
-                    version_depth, version_jump_from_above, version_kind, version_links, version_older, version_oldest,
-                    version_visible)
-from .slots cimport LINE_BYTES, slot_of, tag_of
-from .sort cimport sort_nodes
-from ...support.platform cimport (add_u32, load_ptr, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock,
-                                  mutex_unlock, prefetch, relaxed_u32, relaxed_u64, set_relaxed_u32, store_ptr,
-                                  store_u32, store_u64, sub_u32)
-from ...support.status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
+from phantomdb.core._ext.storage cimport MEMTABLE, MEMTABLE_CURSOR, count_birth, count_death, key_hash
+from phantomdb.core._ext.storage.cursors cimport (KEY_SLACK_BYTES, Cursor, RangeTombstone, TombstoneIndex,
+                                                  TombstoneSearch, VersionRef, tombstone_index_extend,
+                                                  tombstone_index_free, tombstones_find)
+from phantomdb.core._ext.support cimport (INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, add_u32, fail, load_ptr,
+                                          load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
+                                          prefetch, raise_status, relaxed_u32, relaxed_u64, set_relaxed_u32, store_ptr,
+                                          store_u32, store_u64, sub_u32)
 
 cdef enum:
     SLOT_RATIO_BYTES = 128           # bytes of arena per hash slot

@@ -12,7 +12,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp
 
-from ..cursors.cursor cimport compare_keys
+from phantomdb.core._ext.storage.cursors cimport compare_keys
 
 cdef enum:
     NODE_BYTES = 12                  # before the links

@@ -1,9 +1,7 @@
 # The slots of a memtable's hash table, and how a read of several keys prefetches what they lead to.
 from libc.stdint cimport uint32_t, uint64_t
 
-from ...support.platform cimport load_u64, prefetch, relaxed_u32
-from .memtable cimport Memtable
-from .node cimport Node, node_at, version_at
+from phantomdb.core._ext.support cimport load_u64, prefetch, relaxed_u32
 
 cdef enum:
     LINE_BYTES = 64                  # of the processor's caches

@@ -9,10 +9,9 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy
 
-from ..sstable.block cimport common_prefix
-from ..cursors.cursor cimport key_word
-from .node cimport Node, node_at, node_key, node_key_size
-from ...support.platform cimport prefetch
+from phantomdb.core._ext.storage.sstable cimport common_prefix
+from phantomdb.core._ext.storage.cursors cimport key_word
+from phantomdb.core._ext.support cimport prefetch
 
 cdef enum:
     WORD_BYTES = 7

@@ -12,10 +12,9 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 
-from ..cursors.cursor cimport KEY_SLACK_BYTES, Cursor, RangeTombstone, compare_keys
-from ..cursors.merge cimport merge_cursor
-from ..tree.read_cursor cimport ReadCursor, read_cursor_free, read_cursor_new, read_cursor_next
-from ...support.status cimport IO_ERROR, NO_MEMORY, fail, raise_status
+from phantomdb.core._ext.storage.cursors cimport KEY_SLACK_BYTES, Cursor, RangeTombstone, compare_keys, merge_cursor
+from phantomdb.core._ext.storage.tree cimport ReadCursor, read_cursor_free, read_cursor_new, read_cursor_next
+from phantomdb.core._ext.support cimport IO_ERROR, NO_MEMORY, fail, raise_status
 
 cdef enum:
     NO_LIMIT = 0xFFFFFFFFFFFFFFFF

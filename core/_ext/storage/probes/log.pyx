@@ -6,12 +6,12 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from ..disk.files cimport FileSystem
-from ..log.writer cimport (Log, log_append, log_bytes, log_close, log_current_segment, log_durable_lsn, log_end_lsn,
-                           log_open, log_oldest_segment, log_pin, log_prepare, log_release, log_unpin, log_wait_durable)
-from ..log.cut cimport log_cut
-from ...support.platform cimport mutex_destroy, mutex_init, mutex_lock, mutex_t, mutex_unlock
-from ...support.status cimport CLOSED, NO_MEMORY, NO_OFFSET, fail, raise_status
+from phantomdb.core._ext.storage.disk cimport FileSystem
+from phantomdb.core._ext.storage.log cimport (Log, log_append, log_bytes, log_close, log_current_segment, log_cut,
+                                              log_durable_lsn, log_end_lsn, log_oldest_segment, log_open, log_pin,
+                                              log_prepare, log_release, log_unpin, log_wait_durable)
+from phantomdb.core._ext.support cimport (CLOSED, NO_MEMORY, NO_OFFSET, fail, mutex_destroy, mutex_init, mutex_lock,
+                                          mutex_t, mutex_unlock, raise_status)
 
 
 cdef int _collect(void *context, uint64_t segment, uint64_t lsn, uint64_t commit_ts, const char *payload,

@@ -2,7 +2,7 @@
 
 from typing import final
 
-from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
+from phantomdb.core._ext.storage.memtable import MemtableHandle
 
 def fill(
     handle: MemtableHandle,

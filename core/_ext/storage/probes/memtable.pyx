@@ -8,11 +8,11 @@ from libc.stdint cimport UINT64_MAX, int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp, memset
 
-from ..cursors.cursor cimport Cursor, VersionRef, bswap64, compare_keys, compare_positions
-from ..hashing cimport key_hash
-from ..memtable.memtable cimport Memtable, MemtableHandle, memtable_cursor, memtable_get, memtable_insert
-from ...support.platform cimport put_u64
-from ...support.status cimport CORRUPTION, OK, fail, raise_status
+from phantomdb.core._ext.storage.cursors cimport Cursor, VersionRef, bswap64, compare_keys, compare_positions
+from phantomdb.core._ext.storage cimport key_hash
+from phantomdb.core._ext.storage.memtable cimport (Memtable, MemtableHandle, memtable_cursor, memtable_get,
+                                                   memtable_insert)
+from phantomdb.core._ext.support cimport CORRUPTION, OK, fail, put_u64, raise_status
 
 
 cdef enum:

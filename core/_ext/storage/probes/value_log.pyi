@@ -2,7 +2,7 @@
 
 from typing import final
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core._ext.storage.disk import FileSystem
 
 @final
 class ValueLogProbe:

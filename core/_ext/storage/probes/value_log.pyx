@@ -5,13 +5,13 @@ from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from ..disk.files cimport FileSystem
-from ...support.status cimport CLOSED, NO_OFFSET, OK, fail, raise_status
-from ..value_log.values cimport (VALUE_POINTER_BYTES, ValueLog, ValuePointer, value_log_append, value_log_close,
-                                 value_log_new, value_log_open_count, value_log_read, value_log_remove, value_log_roll,
-                                 value_log_sync)
+from phantomdb.core._ext.storage.disk cimport FileSystem
+from phantomdb.core._ext.support cimport CLOSED, NO_OFFSET, OK, fail, raise_status
+from phantomdb.core._ext.storage.value_log cimport (VALUE_POINTER_BYTES, ValueLog, ValuePointer, value_log_append,
+                                                    value_log_close, value_log_new, value_log_open_count,
+                                                    value_log_read, value_log_remove, value_log_roll, value_log_sync)
 
-from ..value_log.file import unpack_pointer
+from phantomdb.core._ext.storage.value_log import unpack_pointer
 
 
 cdef uint64_t _count_up(void *context) noexcept nogil:

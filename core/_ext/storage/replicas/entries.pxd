@@ -2,8 +2,8 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from ..engine.engine cimport Engine
-from ..sstable.format cimport HeapBuffer
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.sstable cimport HeapBuffer
 
 cdef enum:
     ENTRY_HEADER_BYTES = 16

@@ -10,18 +10,16 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from ..batch cimport Operation, operation_get, operation_put, operation_size, varint_put
-from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..cursors.cursor cimport VersionRef
-from ..engine.engine cimport Engine
-from ..guard cimport guard_enter, guard_exit
-from ..hashing cimport key_hash, prefix_of_hash
-from ...codec.keys cimport MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES
-from ...support.platform cimport get_u64, load_ptr, put_u64
-from ...support.status cimport CORRUPTION, NOT_FOUND
-from ..sstable.format cimport HeapBuffer, heap_reserve
-from ..value_log.values cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read
-from ..tree.view cimport View, view_get
+from phantomdb.core._ext.storage cimport (Operation, guard_enter, guard_exit, key_hash, operation_get, operation_put,
+                                          operation_size, prefix_of_hash, varint_put)
+from phantomdb.core._ext.storage.sstable cimport (KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE, HeapBuffer,
+                                                  heap_reserve)
+from phantomdb.core._ext.storage.cursors cimport VersionRef
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.codec cimport MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIX_BYTES
+from phantomdb.core._ext.support cimport CORRUPTION, NOT_FOUND, get_u64, load_ptr, put_u64
+from phantomdb.core._ext.storage.value_log cimport VALUE_POINTER_BYTES, ValuePointer, value_log_append, value_log_read
+from phantomdb.core._ext.storage.tree cimport View, view_get
 
 
 # ---- sending

@@ -2,8 +2,8 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from ..engine.engine cimport Engine
-from ..log.reader cimport LogCursor
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.log cimport LogCursor
 
 # Reading. Each function returns 1 if the cursor is on an entry, 0 if there is none yet, or FEED_LOST if its segment was
 # released meanwhile.

@@ -7,25 +7,19 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_RANGE_DELETE
-from ..engine.engine cimport WORK_LOG, Engine
-from .entries cimport ENTRY_HEADER_BYTES
-from ..guard cimport guard_enter, guard_exit
-from ..engine.late cimport late_add_room
-from ..limits cimport MAX_MEMTABLES, MAX_PARTITIONS
-from ..log.writer cimport (LOG_HEADER_BYTES, Log, NewRecord, log_append, log_append_some, log_current_segment,
-                           log_end_lsn, log_oldest_segment, log_wait_durable)
-from ..log.cut cimport log_cut
-from ..log.reader cimport LogCursor, log_cursor_close, log_cursor_next, log_cursor_open, log_record_bytes
-from ..log.segments cimport segment_grain, segments_lock, segments_prepare, segments_unlock
-from ..memtable.memtable cimport memtable_entry_bytes
-from ...support.platform cimport get_u64, load_u32, load_u64, mutex_lock, mutex_unlock, put_u64, sleep_us, store_u32
-from ..engine.quorum cimport quorum_resolve, quorum_waiting
-from ...support.status cimport CLOSED, FAILED, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail
-from ..sstable.format cimport HeapBuffer, heap_free, heap_reserve
-from .take_back cimport take_back
-from ..tree.view cimport Partition
+from phantomdb.core._ext.storage cimport (MAX_MEMTABLES, MAX_PARTITIONS, Operation, guard_enter, guard_exit,
+                                          operation_get)
+from phantomdb.core._ext.storage.sstable cimport KIND_RANGE_DELETE, HeapBuffer, heap_free, heap_reserve
+from phantomdb.core._ext.storage.engine cimport WORK_LOG, Engine, late_add_room, quorum_resolve, quorum_waiting
+from phantomdb.core._ext.storage.log cimport (LOG_HEADER_BYTES, Log, LogCursor, NewRecord, log_append, log_append_some,
+                                              log_current_segment, log_cursor_close, log_cursor_next, log_cursor_open,
+                                              log_cut, log_end_lsn, log_oldest_segment, log_record_bytes,
+                                              log_wait_durable, segment_grain, segments_lock, segments_prepare,
+                                              segments_unlock)
+from phantomdb.core._ext.storage.memtable cimport memtable_entry_bytes
+from phantomdb.core._ext.support cimport (CLOSED, FAILED, FEED_LOST, INVALID, NOT_LEADER, NO_OFFSET, fail, get_u64,
+                                          load_u32, load_u64, mutex_lock, mutex_unlock, put_u64, sleep_us, store_u32)
+from phantomdb.core._ext.storage.tree cimport Partition
 
 cdef enum:
     RECORDS_A_WRITE = 64

@@ -2,8 +2,8 @@
 cimport cython
 from libc.stdint cimport uint64_t
 
-from ..engine.engine cimport Engine
-from ..log.reader cimport LogCursor
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.log cimport LogCursor
 
 
 @cython.final

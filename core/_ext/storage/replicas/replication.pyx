@@ -19,20 +19,17 @@ from posix.unistd cimport write
 cimport cython
 from cpython.bytes cimport PyBytes_FromStringAndSize
 
-from ..engine.engine cimport DURABILITY_COMMIT, WORK_FLUSH, Engine
-from .entries cimport entry_get, entry_localise, entry_pack
-from ..guard cimport guard_enter, guard_exit
-from ..engine.keyspace cimport Payload, payload_add
-from ..log.writer cimport log_current_segment, log_durable_lsn, log_end_lsn, log_oldest_segment
-from ..log.reader cimport LogCursor, log_cursor_close
-from ...support.platform cimport (add_u32, condition_broadcast, condition_wait_ms, full_fence, load_u32, load_u64,
-                                  monotonic_ns, mutex_lock, mutex_unlock, sleep_us, store_u32, store_u64, sub_u32)
-from ..engine.quorum cimport OPEN, quorum_new, quorum_resolve
-from .replica_log cimport (replica_append, replica_append_mark, replica_check, replica_cut, replica_enter,
-                           replica_find, replica_is_behind, replica_last, replica_next, replica_sync)
-from ...support.status cimport BUSY, COMMIT_UNKNOWN, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail, raise_status
-from ..sstable.format cimport HeapBuffer, heap_free
-from ..value_log.values cimport value_log_sync
+from phantomdb.core._ext.storage.engine cimport (DURABILITY_COMMIT, OPEN, WORK_FLUSH, Engine, Payload, payload_add,
+                                                 quorum_new, quorum_resolve)
+from phantomdb.core._ext.storage cimport guard_enter, guard_exit
+from phantomdb.core._ext.storage.log cimport (LogCursor, log_current_segment, log_cursor_close, log_durable_lsn,
+                                              log_end_lsn, log_oldest_segment)
+from phantomdb.core._ext.support cimport (BUSY, COMMIT_UNKNOWN, FEED_LOST, INVALID, NOT_LEADER, NO_OFFSET, add_u32,
+                                          condition_broadcast, condition_wait_ms, fail, full_fence, load_u32, load_u64,
+                                          monotonic_ns, mutex_lock, mutex_unlock, raise_status, sleep_us, store_u32,
+                                          store_u64, sub_u32)
+from phantomdb.core._ext.storage.sstable cimport HeapBuffer, heap_free
+from phantomdb.core._ext.storage.value_log cimport value_log_sync
 
 cdef enum:
     READERS = 8                      # cached read positions in the log

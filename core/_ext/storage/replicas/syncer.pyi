@@ -2,7 +2,7 @@
 
 from typing import final
 
-from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine import Engine
 
 @final
 class Syncer:

@@ -12,12 +12,10 @@ from libc.stdint cimport uint64_t
 from posix.fcntl cimport fcntl
 from posix.unistd cimport close, write
 
-from ..engine.engine cimport Engine
-from ...support.platform cimport (condition_destroy, condition_init, condition_signal, condition_t, condition_wait,
-                                  load_u64, monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_t, mutex_unlock,
-                                  store_u64)
-from .replica_log cimport replica_sync
-from ...support.status cimport raise_status
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.support cimport (condition_destroy, condition_init, condition_signal, condition_t,
+                                          condition_wait, load_u64, monotonic_ns, mutex_destroy, mutex_init, mutex_lock,
+                                          mutex_t, mutex_unlock, raise_status, store_u64)
 
 cdef extern from "<fcntl.h>":
     int F_DUPFD_CLOEXEC

@@ -1,7 +1,7 @@
 # Removes uncommitted entries from the memtables. See take_back.pyx.
 from libc.stdint cimport uint64_t
 
-from ..engine.engine cimport Engine
+from phantomdb.core._ext.storage.engine cimport Engine
 
 # Removes writes newer than `after` from all memtables. The caller holds the commit lock and has cut the log. After a
 # failure (NO_MEMORY) the view is unchanged.

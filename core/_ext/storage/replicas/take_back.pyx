@@ -10,17 +10,16 @@ That includes their late versions, which are older than the cut (late.pxd).
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..cursors.cursor cimport VersionRef, compare_keys
-from ..engine.engine cimport Engine
-from ..hashing cimport key_hash
-from ..engine.late cimport LATE_KEY_BYTES, LATE_TS_BYTES, late_key, late_timestamp
-from ..log.writer cimport log_current_segment
-from ..memtable.memtable cimport (Memtable, memtable_add_tombstone, memtable_get, memtable_insert, memtable_new,
-                                  memtable_order, memtable_release)
-from ..memtable.node cimport (Node, Version, node_at, node_key, node_key_size, version_above, version_at, version_kind,
-                              version_oldest)
-from ...support.status cimport NO_MEMORY, NO_OFFSET, fail
-from ..tree.view cimport View, view_release, view_with_memtable
+from phantomdb.core._ext.storage.cursors cimport VersionRef, compare_keys
+from phantomdb.core._ext.storage.engine cimport LATE_KEY_BYTES, LATE_TS_BYTES, Engine, late_key, late_timestamp
+from phantomdb.core._ext.storage cimport key_hash
+from phantomdb.core._ext.storage.log cimport log_current_segment
+from phantomdb.core._ext.storage.memtable cimport (Memtable, Node, Version, memtable_add_tombstone, memtable_get,
+                                                   memtable_insert, memtable_new, memtable_order, memtable_release,
+                                                   node_at, node_key, node_key_size, version_above, version_at,
+                                                   version_kind, version_oldest)
+from phantomdb.core._ext.support cimport NO_MEMORY, NO_OFFSET, fail
+from phantomdb.core._ext.storage.tree cimport View, view_release, view_with_memtable
 
 cdef enum:
     SPARE_BYTES = 1 << 16            # nodes get new heights: the same entries may take a little more

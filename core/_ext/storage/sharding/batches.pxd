@@ -4,9 +4,9 @@
 from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 
-from ..batch cimport Operation
-from ..concurrency.read_set cimport ReadSet
-from ..sstable.format cimport HeapBuffer
+from phantomdb.core._ext.storage cimport Operation
+from phantomdb.core._ext.storage.concurrency cimport ReadSet
+from phantomdb.core._ext.storage.sstable cimport HeapBuffer
 
 cdef int add_operation(HeapBuffer *out, int kind, uint32_t hash_prefix, const char *key, size_t key_size,
                        const char *value, size_t value_size) noexcept nogil

@@ -4,8 +4,8 @@ range a range delete. A key that only has to exist, or has a lock, is a put. All
 from collections.abc import Iterable
 from typing import Self, final
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.transactions import TransactionCore
 
 def reads_of(core: TransactionCore) -> bytes:
     """What the transaction's commit, or the end of its statement, must validate."""

@@ -5,23 +5,20 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp, memcpy, memset
 
-from ..batch cimport operation_get, operation_put, operation_size
-from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..cursors.cursor cimport Cursor, compare_keys
-from ..engine.engine cimport Engine
-from ..replicas.entries cimport ENTRY_HEADER_BYTES, entry_pack
-from ..hashing cimport key_hash, prefix_of_hash
-from ...codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
-from ..concurrency.own_rows cimport own_rows_cursor
-from ..concurrency.read_set cimport (READ_VALUE, READ_WRITTEN, read_set_key, read_set_key_count, read_set_range,
-                                     read_set_range_count)
-from ..transactions.row_locks cimport bit_of, intents_of, marks_of
-from ..shards cimport AREA_BYTES
-from ...support.status cimport CORRUPTION, INVALID, NO_OFFSET, fail, raise_status
-from ..sstable.format cimport heap_free, heap_reserve
-from ..transactions.transaction cimport TransactionCore
-from ..value_log.values cimport ValuePointer
-from ..concurrency.write_set cimport write_set_is_spilled
+from phantomdb.core._ext.storage cimport (AREA_BYTES, key_hash, operation_get, operation_put, operation_size,
+                                          prefix_of_hash)
+from phantomdb.core._ext.storage.sstable cimport (KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE, heap_free,
+                                                  heap_reserve)
+from phantomdb.core._ext.storage.cursors cimport Cursor, compare_keys
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.replicas cimport ENTRY_HEADER_BYTES, entry_pack
+from phantomdb.core._ext.codec cimport MAX_KEY_BYTES, PREFIX_BYTES
+from phantomdb.core._ext.storage.concurrency cimport (READ_VALUE, READ_WRITTEN, own_rows_cursor, read_set_key,
+                                                      read_set_key_count, read_set_range, read_set_range_count,
+                                                      write_set_is_spilled)
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, bit_of, intents_of, marks_of
+from phantomdb.core._ext.support cimport CORRUPTION, INVALID, NO_OFFSET, fail, raise_status
+from phantomdb.core._ext.storage.value_log cimport ValuePointer
 
 
 cdef inline uint32_t plain_hash_prefix(const char *key, size_t key_size) noexcept nogil:

@@ -3,12 +3,9 @@ cimport cython
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 
-from ..batch cimport Operation
-from ..engine.engine cimport Engine
-from ..shards cimport Sharding
-from ..concurrency.intents cimport Intents
-from ..concurrency.read_set cimport ReadSet
-from ..concurrency.validation cimport Validation
+from phantomdb.core._ext.storage cimport Operation, Sharding
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.concurrency cimport Intents, ReadSet, Validation
 
 
 @cython.final

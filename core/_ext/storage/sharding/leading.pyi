@@ -6,7 +6,7 @@ Reads and writes are batches (batches.pyi). The exceptions are those of core/sto
 from collections.abc import Callable
 from typing import Self, final
 
-from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine import Engine
 
 @final
 class Checks:

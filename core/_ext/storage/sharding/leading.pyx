@@ -13,32 +13,27 @@ from libc.stddef cimport size_t
 from libc.string cimport memcpy, memset
 from posix.unistd cimport write
 
-from ..batch cimport Operation, operation_get, operation_size, varint_put
-from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..concurrency.intents cimport (Intents, intents_add, intents_check, intents_check_reads, intents_holder,
-                                    intents_holder_for, intents_cover, intents_modes, intents_new, intents_spill)
-from ..cursors.cursor cimport VersionRef
-from ..engine.engine cimport DURABILITY_COMMIT, Engine, is_inherited
-from ..replicas.entries cimport ENTRY_HEADER_BYTES, entry_localise
-from ..engine.full_disk cimport refuse_growing_batch
-from ..guard cimport guard_enter, guard_exit
-from ..hashing cimport key_hash
-from ..engine.keyspace cimport load_value
-from ..memtable.memtable cimport memtable_entry_bytes
-from ...support.platform cimport add_u32, load_ptr, load_u64, mutex_lock, mutex_trylock, mutex_unlock, put_u64
-from ..concurrency.read_set cimport (READ_EXISTS, READ_VALUE, ReadSet, read_set_begin_range, read_set_clear,
-                                     read_set_flag_key, read_set_free, read_set_key, read_set_key_count, read_set_new)
-from ..transactions.row_locks cimport marks_of, return_to
-from ..engine.scan cimport Row, Scan, open_local_scan
-from ..shards cimport (INTENTS_LOST, MUST_WAIT, NEEDS_GRANT, TIMESTAMP_RANGE_SIZE, PREFIXES_PER_HASH_SLOT,
-                       HASH_SLOT_COUNT, Sharding, next_stamp)
-from ...support.status cimport BUSY, CONFLICT, INVALID, NO_OFFSET, TOO_LARGE, checked, error_detail, fail
-from ..sstable.format cimport HeapBuffer, heap_free, heap_reserve
-from ..concurrency.validation cimport Validation, validate
-from ..value_log.values cimport value_log_sync
-from ..tree.view cimport View, view_changed_key, view_changed_range, view_get
-from .batches cimport add_locks, add_operation, add_reads, next_operation, take_bytes
-from .locking cimport PREPARED, copy_locks, holder_of_locks, lock_ranges, unlock_keys
+from phantomdb.core._ext.storage cimport (HASH_SLOT_COUNT, INTENTS_LOST, MUST_WAIT, NEEDS_GRANT, PREFIXES_PER_HASH_SLOT,
+                                          TIMESTAMP_RANGE_SIZE, Operation, Sharding, guard_enter, guard_exit, key_hash,
+                                          next_stamp, operation_get, operation_size, varint_put)
+from phantomdb.core._ext.storage.sstable cimport (KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE, HeapBuffer,
+                                                  heap_free, heap_reserve)
+from phantomdb.core._ext.storage.concurrency cimport (READ_EXISTS, READ_VALUE, Intents, ReadSet, Validation,
+                                                      intents_add, intents_check, intents_check_reads, intents_cover,
+                                                      intents_holder, intents_holder_for, intents_modes, intents_new,
+                                                      intents_spill, read_set_begin_range, read_set_clear,
+                                                      read_set_flag_key, read_set_free, read_set_key,
+                                                      read_set_key_count, read_set_new, validate)
+from phantomdb.core._ext.storage.cursors cimport VersionRef
+from phantomdb.core._ext.storage.engine cimport (DURABILITY_COMMIT, Engine, Row, Scan, is_inherited, load_value,
+                                                 open_local_scan, refuse_growing_batch)
+from phantomdb.core._ext.storage.replicas cimport ENTRY_HEADER_BYTES, entry_localise
+from phantomdb.core._ext.storage.memtable cimport memtable_entry_bytes
+from phantomdb.core._ext.support cimport (BUSY, CONFLICT, INVALID, NO_OFFSET, TOO_LARGE, add_u32, checked, error_detail,
+                                          fail, load_ptr, load_u64, mutex_lock, mutex_trylock, mutex_unlock, put_u64)
+from phantomdb.core._ext.storage.transactions cimport marks_of, return_to
+from phantomdb.core._ext.storage.value_log cimport value_log_sync
+from phantomdb.core._ext.storage.tree cimport View, view_changed_key, view_changed_range, view_get
 
 cdef uint64_t NEWEST = <uint64_t> -2
 cdef size_t NO_LIMIT = <size_t> 1 << 40

@@ -10,10 +10,8 @@ from libc.stdint cimport uint32_t, uint64_t
 
 from weakref import ref
 
-from ..replicas.replication cimport Replica
-from ..shards cimport HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT
-from .leading cimport LeadingEngine
-from .placer cimport Placer
+from phantomdb.core._ext.storage.replicas cimport Replica
+from phantomdb.core._ext.storage cimport HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT
 
 cdef extern from *:
     """

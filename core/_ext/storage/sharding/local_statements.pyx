@@ -6,10 +6,8 @@ leader by the router. Those that follow go straight to its engine. In the end th
 cimport cython
 from libc.string cimport memset
 
-from ..engine.engine cimport Engine
-from ..transactions.transaction cimport TransactionCore
-from .leading cimport Checks, LeadingEngine, Step
-from .placer cimport Placer, SmallCommit, SmallStatement
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
 
 cdef object ROOT = -1
 

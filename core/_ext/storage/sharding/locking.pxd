@@ -2,8 +2,7 @@
 # may be NULL. All functions need the engine's commit_mutex.
 from libc.stdint cimport uint64_t
 
-from ..concurrency.intents cimport Intents
-from ..concurrency.read_set cimport ReadSet
+from phantomdb.core._ext.storage.concurrency cimport Intents, ReadSet
 
 cdef uint64_t PREPARED               # the number of all prepared transactions in their intents
 

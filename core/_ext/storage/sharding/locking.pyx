@@ -2,10 +2,10 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..concurrency.intents cimport intents_cover, intents_holder_for
-from ..concurrency.read_set cimport (read_set_begin_range, read_set_flag_key, read_set_key, read_set_range,
-                                     read_set_range_count)
-from ..transactions.row_locks cimport unlock
+from phantomdb.core._ext.storage.concurrency cimport (intents_cover, intents_holder_for, read_set_begin_range,
+                                                      read_set_flag_key, read_set_key, read_set_range,
+                                                      read_set_range_count)
+from phantomdb.core._ext.storage.transactions cimport unlock
 
 PREPARED = <uint64_t> 1 << 63
 

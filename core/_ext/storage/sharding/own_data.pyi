@@ -2,8 +2,7 @@
 
 from collections.abc import Iterator
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.engine.scan import Scan
+from phantomdb.core._ext.storage.engine import Engine, Scan
 
 def own_rows(engine: Engine, prefix: int, start: bytes, snapshot: int, partitions: range | None = None) -> Scan:
     """(key, value) of a keyspace from `start` on, at a snapshot that the caller keeps open; None: in all partitions."""

@@ -1,18 +1,14 @@
 """What one store has itself, whatever lies in other groups: its changes, by its log, and its rows."""
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
-from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
-from ..engine.engine cimport Engine
-from ..guard cimport guard_enter, guard_exit
-from ...codec.keys cimport PREFIX_BYTES
-from ..engine.keyspace cimport load_value
-from ..engine.late cimport LATE_HASH_PREFIX, late_timestamp
-from ..log.writer cimport log_oldest_segment
-from ..log.reader cimport LogCursor, LogRecord, log_cursor_close, log_cursor_open
-from ..replicas.replica_log cimport replica_find, replica_next
-from ..engine.scan cimport Scan, open_local_scan
-from ...support.status cimport raise_status
+from phantomdb.core._ext.storage cimport Operation, guard_enter, guard_exit, operation_get
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.engine cimport (LATE_HASH_PREFIX, Engine, Scan, late_timestamp, load_value,
+                                                 open_local_scan)
+from phantomdb.core._ext.codec cimport PREFIX_BYTES
+from phantomdb.core._ext.storage.log cimport LogCursor, LogRecord, log_cursor_close, log_cursor_open, log_oldest_segment
+from phantomdb.core._ext.storage.replicas cimport replica_find, replica_next
+from phantomdb.core._ext.support cimport raise_status
 
 cdef enum:
     CHANGE_BYTES = 300               # approximate memory of a change, besides its key and value

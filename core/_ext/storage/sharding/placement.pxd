@@ -4,7 +4,7 @@ from libc.stddef cimport size_t
 
 cimport cython
 
-from ...codec.key_tuple cimport KeyColumn
+from phantomdb.core._ext.codec cimport KeyColumn
 
 cdef enum:
     MAX_COLUMNS = 128

@@ -16,15 +16,14 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp
 
-from ..batch cimport Operation, operation_get, operation_put, operation_size
-from ..sstable.block cimport KIND_RANGE_DELETE
-from ..hashing cimport key_hash, prefix_of_hash
-from ..shards cimport AREA_BYTES, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT, TABLES_PREFIX, HASH_SLOT_COUNT, id_of
-from ...support.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, checked, fail, raise_status
-from ...codec.key_tuple cimport KEY_NULL_FIRST, KEY_NULL_LAST, key_read
-from ...codec.record cimport FIELD_NULL
-from ...codec.scalars cimport (VALUE_ANY, VALUE_BOOL, VALUE_BYTES, VALUE_UUID, Buffer, buffer_append, buffer_free,
-                               buffer_init, buffer_reserve)
+from phantomdb.core._ext.storage cimport (AREA_BYTES, HASH_SLOT_COUNT, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT,
+                                          TABLES_PREFIX, Operation, id_of, key_hash, operation_get, operation_put,
+                                          operation_size, prefix_of_hash)
+from phantomdb.core._ext.storage.sstable cimport KIND_RANGE_DELETE
+from phantomdb.core._ext.support cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, checked, fail, raise_status
+from phantomdb.core._ext.codec cimport (FIELD_NULL, KEY_NULL_FIRST, KEY_NULL_LAST, VALUE_ANY, VALUE_BOOL, VALUE_BYTES,
+                                        VALUE_UUID, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve,
+                                        key_read)
 
 cdef enum:
     STACK_BYTES = 256

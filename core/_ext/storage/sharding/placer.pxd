@@ -3,12 +3,10 @@ cimport cython
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 
-from ..batch cimport Operation
-from ..engine.engine cimport Engine
-from ..sstable.format cimport HeapBuffer
-from ..transactions.transaction cimport TransactionCore
-from .leading cimport Checks
-from .placement cimport Rule
+from phantomdb.core._ext.storage cimport Operation
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.sstable cimport HeapBuffer
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
 
 
 @cython.final

@@ -2,7 +2,7 @@
 
 from typing import Protocol, Self, final
 
-from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.sharding.leading import Checks
 from phantomdb.core._ext.storage.sharding.placement import Rule
 

@@ -8,20 +8,16 @@ from libc.stddef cimport size_t
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp
 
-from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
-from ..engine.engine cimport Engine
-from ..hashing cimport key_hash, prefix_of_hash
-from ...codec.keys cimport PREFIX_BYTES
-from ...support.platform cimport load_u64
-from ..shards cimport AREA_BYTES, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT, TABLES_PREFIX, HASH_SLOT_COUNT, Sharding, id_of
-from ...support.status cimport checked
-from ..sstable.format cimport HeapBuffer, heap_free
-from ..concurrency.read_set cimport READ_EXISTS
-from ..transactions.transaction cimport TransactionCore, is_holding, is_pessimistic
-from .batches cimport add_operation, add_reads
-from .leading cimport Checks
-from .placement cimport Rule
+from phantomdb.core._ext.storage cimport (AREA_BYTES, HASH_SLOT_COUNT, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT,
+                                          TABLES_PREFIX, Operation, Sharding, id_of, key_hash, operation_get,
+                                          prefix_of_hash)
+from phantomdb.core._ext.storage.sstable cimport (KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE, HeapBuffer,
+                                                  heap_free)
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.codec cimport PREFIX_BYTES
+from phantomdb.core._ext.support cimport checked, load_u64
+from phantomdb.core._ext.storage.concurrency cimport READ_EXISTS
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, is_holding, is_pessimistic
 
 cdef uint64_t ROOT_BIT = <uint64_t> 1 << HASH_SLOT_COUNT       # beside the bits of hash slots
 

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core.storage.sharding.routing import Routing
 
 TIMESTAMP_RANGE: Final[int]

@@ -3,11 +3,11 @@ from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memset
 
-from ..engine.engine cimport Engine
-from ...support.platform cimport load_u64, mutex_lock, mutex_unlock, store_u64
-from ..shards cimport (INTENTS_LOST, MUST_WAIT, NEEDS_GRANT, TIMESTAMP_RANGE_SIZE, RULED_BITS, Sharding, may_have_rule,
-                       note_rule)
-from ...support.status cimport BUSY, CONFLICT, NO_OFFSET, ErrorDetail, error_detail, fail
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.support cimport (BUSY, CONFLICT, NO_OFFSET, ErrorDetail, error_detail, fail, load_u64,
+                                          mutex_lock, mutex_unlock, store_u64)
+from phantomdb.core._ext.storage cimport (INTENTS_LOST, MUST_WAIT, NEEDS_GRANT, RULED_BITS, TIMESTAMP_RANGE_SIZE,
+                                          Sharding, may_have_rule, note_rule)
 
 TIMESTAMP_RANGE = TIMESTAMP_RANGE_SIZE
 STATUSES = {"busy": BUSY, "must wait": MUST_WAIT, "needs grant": NEEDS_GRANT, "intents lost": INTENTS_LOST}

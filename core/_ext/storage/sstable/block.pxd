@@ -15,7 +15,7 @@
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ...support.platform cimport get_u32, get_u64
+from phantomdb.core._ext.support cimport get_u32, get_u64
 
 cdef enum Kind:                      # written to disk and log: never renumber
     KIND_PUT = 0

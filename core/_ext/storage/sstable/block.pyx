@@ -21,9 +21,8 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc, realloc
 from libc.string cimport memcmp, memcpy, memset
 
-from ..cursors.cursor cimport compare_keys
-from ...support.platform cimport put_u64
-from ...support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
+from phantomdb.core._ext.storage.cursors cimport compare_keys
+from phantomdb.core._ext.support cimport CORRUPTION, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, put_u64, raise_status
 
 
 # ---- search

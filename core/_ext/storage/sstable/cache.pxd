@@ -6,9 +6,8 @@
 from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 
-from .frames cimport Frame, FramePool
-from ..guard cimport Guard
-from ...support.platform cimport mutex_t
+from phantomdb.core._ext.storage cimport Guard
+from phantomdb.core._ext.support cimport mutex_t
 
 cdef struct Cache:
     mutex_t mutex                    # guards ring, hand, used, and every store to a slot

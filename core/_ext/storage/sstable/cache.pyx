@@ -25,10 +25,10 @@ from libc.string cimport memcpy
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 
-from .frames cimport (Frame, frame_new, frame_pool_free, frame_pool_new, frame_release, frame_retain, frame_touch)
-from ..guard cimport Guard, guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
-from ...support.platform cimport (HUGE_PAGE_BYTES, load_ptr, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
-                                  prefetch, relaxed_u32, set_relaxed_u32, store_ptr)
+from phantomdb.core._ext.storage cimport (Guard, guard_defer, guard_enter, guard_exit, guard_free, guard_new,
+                                          guard_synchronize)
+from phantomdb.core._ext.support cimport (HUGE_PAGE_BYTES, load_ptr, mutex_destroy, mutex_init, mutex_lock,
+                                          mutex_unlock, prefetch, relaxed_u32, set_relaxed_u32, store_ptr)
 
 cdef enum:
     POOL_MIN_BUDGET = 33554432       # pools grow by 2 MiB, too much for a smaller cache

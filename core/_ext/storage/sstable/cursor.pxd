@@ -2,8 +2,7 @@
 from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 
-from ..cursors.cursor cimport Cursor
-from .table cimport Table
+from phantomdb.core._ext.storage.cursors cimport Cursor
 
 # A cursor over `count` tables with ascending, disjoint key ranges (one table, or a whole level). It
 # borrows the array and the tables: the view or the handles that own them must outlive it. `fill_cache`:

@@ -21,20 +21,12 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp, memcpy
 
-from .block cimport (BlockEntry, BlockHeader, block_descriptors, block_entry, block_prefix, block_prefix_size,
-                      block_seek)
-from .cache cimport cache_insert
-from ..census cimport TABLE_CURSOR, count_birth, count_death
-from ..cursors.cursor cimport Cursor, compare_keys
-from ..disk.files cimport file_pread_exact
-from .frames cimport Frame, frame_release, frame_retain, frame_touch
-from ..guard cimport guard_enter, guard_exit
-from ..owned_bytes cimport OwnedBytes, key_after, owned_equals, owned_set
-from ...support.platform cimport get_u32, get_u64, load_ptr, prefetch
-from ...support.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, OK, fail, raise_status
-from .table cimport (Table, TableHandle, TableReader, count_block_read, table_open_reader, table_release, table_retain)
-from .format cimport INDEX_KEY_BYTES, HeapBuffer, heap_free, heap_reserve
-from .reader cimport reader_read_block, reader_release, reader_unpack_block
+from phantomdb.core._ext.storage cimport (TABLE_CURSOR, OwnedBytes, count_birth, count_death, guard_enter, guard_exit,
+                                          key_after, owned_equals, owned_set)
+from phantomdb.core._ext.storage.cursors cimport Cursor, compare_keys
+from phantomdb.core._ext.storage.disk cimport file_pread_exact
+from phantomdb.core._ext.support cimport (CORRUPTION, NO_MEMORY, NO_OFFSET, OK, fail, get_u32, get_u64, load_ptr,
+                                          prefetch, raise_status)
 
 cdef enum:
     SHORT_SUFFIX_BYTES = 16

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import final
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core._ext.storage.disk import FileSystem
 from phantomdb.core.storage.tree import TableProperties
 
 @final

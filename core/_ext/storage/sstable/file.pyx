@@ -14,20 +14,11 @@ from libc.stdint cimport UINT64_MAX, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy, memset
 
-from .block cimport (KIND_DELETE, KIND_POINTER, BlockEntry, BlockHeader, block_entries, block_entry, block_prefix,
-                      block_prefix_size, block_ts)
-from ..cursors.cursor cimport RangeTombstone, compare_keys
-from ..disk.files cimport FileSystem
-from .frames cimport Frame, frame_release
-from ..hashing cimport key_hash
-from ...support.platform cimport get_u32
-from ...support.status cimport CORRUPTION, NO_MEMORY, OK, fail, raise_status
-from .table cimport TableReader
-from .format cimport (BUCKET_SLOTS, INDEX_KEY_BYTES, HeapBuffer, heap_append, heap_free, heap_set, fingerprint_of,
-                      home_bucket)
-from .reader cimport (reader_load_tombstones, reader_open, reader_properties, reader_read_block, reader_release,
-                      tombstones_free)
-from ..value_log.values cimport VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, ValuePointer
+from phantomdb.core._ext.storage.cursors cimport RangeTombstone, compare_keys
+from phantomdb.core._ext.storage.disk cimport FileSystem
+from phantomdb.core._ext.storage cimport key_hash
+from phantomdb.core._ext.support cimport CORRUPTION, NO_MEMORY, OK, fail, get_u32, raise_status
+from phantomdb.core._ext.storage.value_log cimport VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, ValuePointer
 
 
 cdef struct Check:                   # the state of verify()

@@ -11,7 +11,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy
 
-from ...support.status cimport NO_MEMORY, NO_OFFSET, OK, fail
+from phantomdb.core._ext.support cimport NO_MEMORY, NO_OFFSET, OK, fail
 
 cdef enum:
     TABLE_FORMAT_VERSION = 1

@@ -9,7 +9,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ...support.platform cimport mutex_t
+from phantomdb.core._ext.support cimport mutex_t
 
 cdef struct Frame:                   # aligned to a cache line when pooled, so a reader's first access loads one line
     uint32_t references              # atomic; the cache (or the private owner) holds one, cursors one each

@@ -14,10 +14,9 @@ from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memset
 from posix.mman cimport munmap
 
-from ..census cimport FRAME, count_birth, count_death
-from ..huge_pages cimport map_aligned_page
-from ...support.platform cimport HUGE_PAGE_BYTES, add_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock, sub_u32
-from ...support.system cimport advise_huge_pages
+from phantomdb.core._ext.storage cimport FRAME, count_birth, count_death, map_aligned_page
+from phantomdb.core._ext.support cimport (HUGE_PAGE_BYTES, add_u32, advise_huge_pages, mutex_destroy, mutex_init,
+                                          mutex_lock, mutex_unlock, sub_u32)
 
 cdef extern from *:
     """

@@ -2,11 +2,8 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .cache cimport Cache
-from ..cursors.cursor cimport RangeTombstone
-from ..disk.files cimport FileSystemHandle
-from .frames cimport Frame
-from .table cimport TableReader
+from phantomdb.core._ext.storage.cursors cimport RangeTombstone
+from phantomdb.core._ext.storage.disk cimport FileSystemHandle
 
 # Opens and checks everything but the blocks. `cache`: where blocks go and memory is charged, or NULL.
 cdef int reader_open(FileSystemHandle *fs, const char *path, Cache *cache, TableReader **out) noexcept nogil

@@ -14,23 +14,13 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp, memcpy
 
-from ..batch cimport varint_get
-from .block cimport BlockHeader, block_decode
-from .cache cimport Cache, cache_charge, cache_drop
-from ..census cimport TABLE_READER, count_birth, count_death
-from .compression cimport lz4_decompress
-from ..cursors.cursor cimport RangeTombstone
-from ..disk.files cimport OPEN_READ, FileSystemHandle, file_close, file_pread_exact, file_size, fs_open
-from .frames cimport Frame, frame_new, frame_release
-from ..hashing cimport crc32c
-from ...support.platform cimport HUGE_PAGE_BYTES, add_u32, get_u32, get_u64, relaxed_u32, set_relaxed_u32, sub_u32
-from ...support.status cimport CORRUPTION, NEWER_FORMAT, NO_MEMORY, NO_OFFSET, OK, fail, raise_status
-from .format cimport (BUCKET_SLOTS, MAX_LOCATOR_BITS, MAX_STORED_RAW_BYTES, PROPERTY_DELETE_COUNT, PROPERTY_ENTRY_COUNT,
-                      PROPERTY_KEY_COUNT, PROPERTY_LARGEST, PROPERTY_MAX_TS, PROPERTY_MIN_TS, PROPERTY_RAW_BYTES,
-                      PROPERTY_SMALLEST, PROPERTY_TOMBSTONE_COUNT, PROPERTY_VALUE_FILES, PROPERTY_VALUE_LOG_BYTES,
-                      STORED_LZ4, STORED_PLAIN, STORED_TRAILER_BYTES, TABLE_FOOTER_BYTES, TABLE_FORMAT_VERSION,
-                      TableFooter)
-from ...support.system cimport advise_huge_pages
+from phantomdb.core._ext.storage cimport TABLE_READER, count_birth, count_death, crc32c, varint_get
+from phantomdb.core._ext.storage.cursors cimport RangeTombstone
+from phantomdb.core._ext.storage.disk cimport (OPEN_READ, FileSystemHandle, file_close, file_pread_exact, file_size,
+                                               fs_open)
+from phantomdb.core._ext.support cimport (CORRUPTION, HUGE_PAGE_BYTES, NEWER_FORMAT, NO_MEMORY, NO_OFFSET, OK, add_u32,
+                                          advise_huge_pages, fail, get_u32, get_u64, raise_status, relaxed_u32,
+                                          set_relaxed_u32, sub_u32)
 
 cdef extern from "stdlib.h" nogil:
     int posix_memalign(void **out, size_t alignment, size_t size) noexcept

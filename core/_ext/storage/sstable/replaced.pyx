@@ -4,13 +4,9 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy
 
-from ..cursors.cursor cimport Cursor, compare_keys
-from ...support.status cimport checked
-from ..value_log.values cimport ValuePointer
-from .block cimport KIND_DELETE, KIND_POINTER
-from .cursor cimport own_table_cursor
-from .format cimport HeapBuffer, heap_free, heap_set
-from .table cimport TableHandle
+from phantomdb.core._ext.storage.cursors cimport Cursor, compare_keys
+from phantomdb.core._ext.support cimport checked
+from phantomdb.core._ext.storage.value_log cimport ValuePointer
 
 cdef enum:
     READAHEAD_BYTES = 131072

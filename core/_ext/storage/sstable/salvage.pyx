@@ -9,11 +9,8 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy
 
-from .block cimport block_decode, block_entries
-from .compression cimport lz4_decompress
-from ..hashing cimport crc32c
-from ...support.platform cimport get_u32
-from .format cimport MAX_STORED_RAW_BYTES, STORED_LZ4, STORED_PLAIN, STORED_TRAILER_BYTES
+from phantomdb.core._ext.storage cimport crc32c
+from phantomdb.core._ext.support cimport get_u32
 
 cdef enum:
     # How far to search for the end of a piece, and for the next piece after damage; the work is the product of both.

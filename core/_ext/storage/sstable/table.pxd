@@ -15,13 +15,10 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .cache cimport Cache
-from ..cursors.cursor cimport RangeTombstone, VersionRef
-from ..disk.files cimport FileHandle, FileSystemHandle
-from .frames cimport Frame
-from ..guard cimport Guard
-from ...support.platform cimport add_u64, mutex_t
-from .format cimport TableFooter
+from phantomdb.core._ext.storage.cursors cimport RangeTombstone, VersionRef
+from phantomdb.core._ext.storage.disk cimport FileHandle, FileSystemHandle
+from phantomdb.core._ext.storage cimport Guard
+from phantomdb.core._ext.support cimport add_u64, mutex_t
 
 cdef struct TableReader:
     # the fields of a point read, in one cache line

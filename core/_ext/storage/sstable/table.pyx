@@ -25,21 +25,14 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy, strlen
 
-from .block cimport (BlockEntry, BlockHeader, block_descriptors, block_entry, block_prefix, block_prefix_size,
-                      block_ts, equal_bytes)
-from .cache cimport Cache, cache_free, cache_insert, cache_new
-from ..census cimport TABLE, count_birth, count_death
-from ..cursors.cursor cimport VersionRef
-from ..disk.files cimport FileSystem, FileSystemHandle, fs_unlink
-from .frames cimport Frame, frame_release, frame_touch
-from ..guard cimport Guard, guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
-from ..hashing cimport key_hash
-from ...support.platform cimport (add_u32, load_ptr, lowest_bit, match16_u32, mutex_destroy, mutex_init, mutex_lock,
-                                  mutex_unlock, prefetch, relaxed_u32, relaxed_u64, set_relaxed_u32, store_ptr, sub_u32)
-from ...support.status cimport BUSY, CORRUPTION, NO_MEMORY, NO_OFFSET, OK, fail, raise_status
-from .format cimport BUCKET_SLOTS, fingerprint_of, home_bucket
-from .reader cimport (reader_load_tombstones, reader_open, reader_read_block, reader_release, reader_retain,
-                      tombstones_free)
+from phantomdb.core._ext.storage cimport (TABLE, Guard, count_birth, count_death, guard_defer, guard_enter, guard_exit,
+                                          guard_free, guard_new, guard_synchronize, key_hash)
+from phantomdb.core._ext.storage.cursors cimport VersionRef
+from phantomdb.core._ext.storage.disk cimport FileSystem, FileSystemHandle, fs_unlink
+from phantomdb.core._ext.support cimport (BUSY, CORRUPTION, NO_MEMORY, NO_OFFSET, OK, add_u32, fail, load_ptr,
+                                          lowest_bit, match16_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
+                                          prefetch, raise_status, relaxed_u32, relaxed_u64, set_relaxed_u32, store_ptr,
+                                          sub_u32)
 
 
 # ---- which tables are open
@@ -554,5 +547,4 @@ cdef class TableHandle:
 
     def scan(self, bytes start=None, bint reverse=False):
         """All versions as (key, ts, kind, value), from the first key >= `start` on, or backwards from the last < it."""
-        from phantomdb.core._ext.storage.sstable.cursor import TableScan    # a higher layer
         return TableScan([self]).run(start, reverse)

@@ -2,10 +2,8 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .block cimport BlockBuilder
-from ..cursors.cursor cimport RangeTombstone
-from ..disk.files cimport FileHandle, FileSystemHandle
-from .format cimport HeapBuffer
+from phantomdb.core._ext.storage.cursors cimport RangeTombstone
+from phantomdb.core._ext.storage.disk cimport FileHandle, FileSystemHandle
 
 cdef struct TableOptions:
     size_t block_bytes               # target size of a data block before compression

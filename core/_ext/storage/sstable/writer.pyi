@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core._ext.storage.disk import FileSystem
 from phantomdb.core.storage.tree import TableProperties
 
 def write_table(

@@ -24,24 +24,14 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy, memset
 
-from ..batch cimport varint_get, varint_put
-from .block cimport (KIND_DELETE, KIND_POINTER, KIND_PUT, BlockBuilder, block_builder_add, block_builder_count,
-                     block_builder_finish, block_builder_free, block_builder_new, block_builder_reset, common_prefix)
-from ..census cimport TABLE_WRITER, count_birth, count_death
-from .compression cimport lz4_compress
-from ..cursors.cursor cimport RangeTombstone, compare_keys
-from ..disk.files cimport OPEN_CREATE, FileSystem, FileSystemHandle, file_close, file_pwrite, file_sync, fs_open
-from ..hashing cimport crc32c, key_hash
-from ...support.platform cimport lowest_bit, match16_u32, prefetch, put_u16, put_u32
-from ...support.status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_status
-from .format cimport (BUCKET_SLOTS, FULL_LOCATOR_BITS, INDEX_KEY_BYTES, INDEX_PARTITION_BYTES, KEYS_PER_BUCKET,
-                      MAX_LOCATOR_BITS, MAX_STORED_RAW_BYTES, PROPERTY_DELETE_COUNT, PROPERTY_ENTRY_COUNT,
-                      PROPERTY_KEY_COUNT, PROPERTY_LARGEST, PROPERTY_MAX_TS, PROPERTY_MIN_TS, PROPERTY_RAW_BYTES,
-                      PROPERTY_SMALLEST, PROPERTY_TOMBSTONE_COUNT, PROPERTY_VALUE_FILES, PROPERTY_VALUE_LOG_BYTES,
-                      STORED_LZ4, STORED_PLAIN, STORED_TRAILER_BYTES, TABLE_FOOTER_BYTES, TABLE_FORMAT_VERSION, HeapBuffer,
-                      TableFooter, bits_for, heap_append, heap_free, heap_reserve, heap_set, fingerprint_of,
-                      home_bucket)
-from ..value_log.values cimport VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, ValuePointer
+from phantomdb.core._ext.storage cimport (TABLE_WRITER, count_birth, count_death, crc32c, key_hash, varint_get,
+                                          varint_put)
+from phantomdb.core._ext.storage.cursors cimport RangeTombstone, compare_keys
+from phantomdb.core._ext.storage.disk cimport (OPEN_CREATE, FileSystem, FileSystemHandle, file_close, file_pwrite,
+                                               file_sync, fs_open)
+from phantomdb.core._ext.support cimport (INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, lowest_bit, match16_u32,
+                                          prefetch, put_u16, put_u32, raise_status)
+from phantomdb.core._ext.storage.value_log cimport VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, ValuePointer
 
 cdef enum:
     WRITE_BYTES = 262144             # collected before one write

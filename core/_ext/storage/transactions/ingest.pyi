@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping
 from typing import final
 
-from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.storage.tree import TableProperties
 

@@ -15,21 +15,18 @@ from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
-from ..sstable.block cimport KIND_POINTER, KIND_PUT
-from ..cursors.cursor cimport Cursor, compare_keys
-from ..engine.engine cimport Engine
-from ..disk.files cimport fs_unlink
-from ..engine.full_disk cimport growth_of, refuse_growth
-from ..hashing cimport key_hash, prefix_of_hash
-from ...codec.keys cimport Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, input_close, input_open, key_build, key_free
-from ..concurrency.own_rows cimport own_rows_cursor
-from ...support.platform cimport add_u64
-from ...support.status cimport INVALID, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
-from ..sstable.format cimport HeapBuffer, heap_free, heap_set
-from ..sstable.writer cimport (TableOptions, TableSummary, SstWriter, summary_dict, sst_writer_add,
-                               sst_writer_finish, sst_writer_free, sst_writer_open, sst_writer_size)
-from .transaction cimport TransactionCore
-from ..value_log.values cimport ValuePointer, value_log_append
+from phantomdb.core._ext.storage.sstable cimport (KIND_POINTER, KIND_PUT, HeapBuffer, SstWriter, TableOptions,
+                                                  TableSummary, heap_free, heap_set, sst_writer_add, sst_writer_finish,
+                                                  sst_writer_free, sst_writer_open, sst_writer_size, summary_dict)
+from phantomdb.core._ext.storage.cursors cimport Cursor, compare_keys
+from phantomdb.core._ext.storage.engine cimport Engine, growth_of, refuse_growth
+from phantomdb.core._ext.storage.disk cimport fs_unlink
+from phantomdb.core._ext.storage cimport key_hash, prefix_of_hash
+from phantomdb.core._ext.codec cimport (MAX_VALUE_BYTES, PREFIX_BYTES, Input, Key, input_close, input_open, key_build,
+                                        key_free)
+from phantomdb.core._ext.storage.concurrency cimport own_rows_cursor
+from phantomdb.core._ext.support cimport INVALID, NO_OFFSET, TOO_LARGE, add_u64, checked, fail, raise_status
+from phantomdb.core._ext.storage.value_log cimport ValuePointer, value_log_append
 
 cdef extern from "Python.h":
     int PyErr_CheckSignals() except -1

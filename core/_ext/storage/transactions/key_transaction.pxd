@@ -1,6 +1,4 @@
 # The beginning and the end of a KeyTransaction; see key_transaction.pyx.
-from .lock_owners cimport HolderFields
-from .transaction cimport TransactionCore
 
 cdef class KeyTransactionFields:
     cdef public TransactionCore core

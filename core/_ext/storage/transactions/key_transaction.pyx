@@ -1,5 +1,4 @@
 """The beginning and the end of a KeyTransaction (core/storage/transactions.py), which every transaction passes."""
-from .transaction cimport TRANSACTION_OPEN
 
 
 cdef class KeyTransactionFields:

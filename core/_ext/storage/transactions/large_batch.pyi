@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from typing_extensions import Buffer
 
-from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine import Engine
 
 def write_all(engine: Engine, prefix: int, operations: bytes, pairs: Iterable[tuple[Buffer, Buffer | None]]) -> None:
     """Commits encoded operations, then the pairs, as one batch too large for the memtables. It never conflicts."""

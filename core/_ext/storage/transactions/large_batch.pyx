@@ -1,11 +1,10 @@
 """A blind batch that exceeds the memtables. It runs as a transaction, which can spill to files."""
 from libc.stdint cimport uint8_t
 
-from ..batch cimport Operation, operation_get
-from ..engine.engine cimport Engine
-from ...support.status cimport raise_status
-from .transaction cimport TransactionCore
-from ..concurrency.write_set cimport write_set_add
+from phantomdb.core._ext.storage cimport Operation, operation_get
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.support cimport raise_status
+from phantomdb.core._ext.storage.concurrency cimport write_set_add
 
 
 def write_all(Engine engine not None, uint8_t prefix, bytes operations not None, pairs):

@@ -1,5 +1,4 @@
 # Who holds locks; see lock_owners.pyx.
-from .transaction cimport TransactionCore
 
 cdef class Owner:
     cdef public object age, pid, number, thread, timeout_s

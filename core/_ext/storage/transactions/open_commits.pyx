@@ -2,10 +2,8 @@
 disk. Its intents last until the second, so that whoever waits for them finds the commit visible."""
 from libc.stdint cimport uint64_t
 
-from ..concurrency.read_set cimport read_set_key_count, read_set_range_count
-from ...support.status cimport error_detail
-from .transaction cimport (TRANSACTION_COMMITTED, TRANSACTION_OPEN, TRANSACTION_ROLLED_BACK, TransactionCore,
-                           is_pessimistic)
+from phantomdb.core._ext.storage.concurrency cimport read_set_key_count, read_set_range_count
+from phantomdb.core._ext.support cimport error_detail
 
 cdef enum:                           # a larger transaction takes too long for a thread that serves many clients
     PAYLOAD_BYTES_MAX = 65536

@@ -2,8 +2,7 @@
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 
-from ..concurrency.intents cimport Intents
-from .transaction cimport TransactionCore
+from phantomdb.core._ext.storage.concurrency cimport Intents
 
 cdef uint32_t bit_of(int row_mode) except 0                 # from a RowMode to FOR_UPDATE and the like
 cdef Intents *intents_of(TransactionCore core, uint64_t number) except NULL   # it makes them if there are none

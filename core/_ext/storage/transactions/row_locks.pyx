@@ -8,17 +8,16 @@ from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
 from libc.string cimport memcpy
 
-from ..concurrency.intents cimport (FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_SHARE, FOR_UPDATE, Intents, intents_cover,
-                                    intents_lock, intents_modes, intents_new)
-from ..cursors.cursor cimport compare_keys
-from ..engine.engine cimport Engine, Validation
-from ..hashing cimport key_hash
-from ...support.platform cimport load_u64, mutex_lock, mutex_trylock, mutex_unlock
-from ..concurrency.read_set cimport ReadKey, ReadRange, ReadSet, read_set_begin_range, read_set_find, read_set_range
-from ..concurrency.spilled_keys cimport spilled_count, spilled_cut
-from ...support.status cimport CONFLICT, NO_OFFSET, error_detail, raise_status
-from .transaction cimport TransactionCore, is_holding, is_pessimistic
-from ..concurrency.write_set cimport write_set_count, write_set_mark
+from phantomdb.core._ext.storage.concurrency cimport (FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_SHARE, FOR_UPDATE, Intents,
+                                                      ReadKey, ReadRange, ReadSet, intents_cover, intents_lock,
+                                                      intents_modes, intents_new, read_set_begin_range, read_set_find,
+                                                      read_set_range, spilled_count, spilled_cut, write_set_count,
+                                                      write_set_mark)
+from phantomdb.core._ext.storage.cursors cimport compare_keys
+from phantomdb.core._ext.storage.engine cimport Engine, Validation
+from phantomdb.core._ext.storage cimport key_hash
+from phantomdb.core._ext.support cimport (CONFLICT, NO_OFFSET, error_detail, load_u64, mutex_lock, mutex_trylock,
+                                          mutex_unlock, raise_status)
 
 cdef size_t EARLY_READS_MAX = 256                           # more are validated only once, by the commit
 cdef dict BITS = {1: FOR_KEY_SHARE, 2: FOR_SHARE, 7: FOR_NO_KEY_UPDATE, 8: FOR_UPDATE}      # by RowMode

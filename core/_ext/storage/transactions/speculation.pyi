@@ -1,6 +1,6 @@
 from collections.abc import Sequence
 
-from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 class Speculation:

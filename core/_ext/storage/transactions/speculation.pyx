@@ -12,14 +12,9 @@ from libc.stddef cimport size_t
 
 from phantomdb.core.errors import CommitUnknown, NotLeader
 
-from ..engine.engine cimport DURABILITY_COMMIT, Engine
-from ..engine.keyspace cimport read_key
-from ...support.platform cimport load_u32, load_u64, mutex_lock, mutex_unlock
-from ...support.status cimport FAILED, NO_OFFSET, fail, raise_status
-from .transaction cimport TRANSACTION_COMMITTED, TransactionCore
-
-from .open_commits import log_commit
-from .transaction import finish_commits
+from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, Engine, read_key
+from phantomdb.core._ext.support cimport (FAILED, NO_OFFSET, fail, load_u32, load_u64, mutex_lock, mutex_unlock,
+                                          raise_status)
 
 
 cdef void move_snapshot(Engine engine, uint64_t old, uint64_t new) noexcept:

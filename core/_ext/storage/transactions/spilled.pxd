@@ -1,9 +1,8 @@
 # Validates the commit or statement of a large transaction, whose writes may be partly in runs (runs.pxd).
 from libc.stdint cimport uint64_t
 
-from ..engine.engine cimport Engine, Validation
-from ..concurrency.read_set cimport ReadSet
-from ..concurrency.write_set cimport WriteSet
+from phantomdb.core._ext.storage.engine cimport Engine, Validation
+from phantomdb.core._ext.storage.concurrency cimport ReadSet, WriteSet
 
 # Like Engine.validate_and_lock() for the writes after `mark`, in parts, between which others may commit. A
 # pessimistic transaction locks all its writes even after a conflict, or its retries might never end.

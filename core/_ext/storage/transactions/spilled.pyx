@@ -7,18 +7,17 @@ Each part takes the commit lock for a moment only, and is locked as it is checke
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..batch cimport operation_put, operation_size
-from ..sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
-from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef
-from ..engine.engine cimport Engine, Validation
-from ..hashing cimport key_hash, prefix_of_hash
-from ...codec.keys cimport PREFIX_BYTES
-from ..shards cimport TABLES_PREFIX
-from ...support.status cimport CONFLICT, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail
-from ..sstable.format cimport HeapBuffer, heap_free, heap_reserve
-from ..concurrency.read_set cimport (READ_VALUE, READ_WRITTEN, ReadKey, ReadSet, read_set_add_key, read_set_filter,
-                                     read_set_free, read_set_new)
-from ..concurrency.write_set cimport WriteSet, undone_interval, write_set_cursor, write_set_get, write_set_tombstones
+from phantomdb.core._ext.storage cimport TABLES_PREFIX, key_hash, operation_put, operation_size, prefix_of_hash
+from phantomdb.core._ext.storage.sstable cimport (KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, HeapBuffer, heap_free,
+                                                  heap_reserve)
+from phantomdb.core._ext.storage.cursors cimport Cursor, RangeTombstone, VersionRef
+from phantomdb.core._ext.storage.engine cimport Engine, Validation
+from phantomdb.core._ext.codec cimport PREFIX_BYTES
+from phantomdb.core._ext.support cimport CONFLICT, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail
+from phantomdb.core._ext.storage.concurrency cimport (READ_VALUE, READ_WRITTEN, ReadKey, ReadSet, WriteSet,
+                                                      read_set_add_key, read_set_filter, read_set_free, read_set_new,
+                                                      undone_interval, write_set_cursor, write_set_get,
+                                                      write_set_tombstones)
 
 cdef enum:
     PART_BYTES = 32768

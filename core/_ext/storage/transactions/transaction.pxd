@@ -3,12 +3,9 @@ cimport cython
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..concurrency.intents cimport Intents
-from ..engine.engine cimport Engine, Validation
-from ...codec.keys cimport Key
-from ..concurrency.read_set cimport ReadSet
-from ..engine.scan cimport Scan
-from ..concurrency.write_set cimport WriteSet
+from phantomdb.core._ext.storage.concurrency cimport Intents, ReadSet, WriteSet
+from phantomdb.core._ext.storage.engine cimport Engine, Scan, Validation
+from phantomdb.core._ext.codec cimport Key
 
 cdef enum TransactionState:
     TRANSACTION_OPEN = 0

@@ -5,7 +5,7 @@ from typing import Self, TypeAlias
 
 from typing_extensions import Buffer
 
-from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core.storage.sharding.remote_intents import RemoteIntents
 
 _Pairs: TypeAlias = Mapping[bytes, Buffer | None] | Iterable[tuple[Buffer, Buffer | None]]

@@ -26,30 +26,24 @@ from libc.string cimport memset
 
 from phantomdb.core.errors import TransactionClosed
 
-from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
-from ..concurrency.intents cimport Intents, intents_new
-from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
-from ..engine.engine cimport DURABILITY_COMMIT, Engine, Validation, is_inherited
-from ..cursors.gaps cimport gaps_clear
-from ..engine.full_disk cimport growth_of_batch
-from ..hashing cimport key_hash, prefix_of_hash
-from ...codec.keys cimport Key, PREFIX_BYTES, bound_build, key_build, key_free
-from ..engine.keyspace cimport Payload, load_value, payload_add, read_key
-from ..limits cimport MAX_READ_BYTES, MAX_READ_KEYS
-from ..concurrency.own_rows cimport copy_tombstones, own_rows_cursor
-from ...support.platform cimport load_u64, sub_u32
-from ..concurrency.read_set cimport (READ_WRITTEN, read_set_add_key, read_set_begin_range, read_set_clear,
-                                     read_set_extend_range, read_set_free, read_set_key_count, read_set_lower_range,
-                                     read_set_new, read_set_range_count)
-from ..engine.routed cimport routes_commit, routing_of
-from ..engine.scan cimport Scan, open_scan
-from .spilled cimport check_locked, drop_written_reads, restore_written_reads, validate_and_lock_spilled
-from ...support.status cimport (BUSY, CLOSED, CONFLICT, NO_OFFSET, NO_SPACE, TOO_LARGE, checked, error_detail,
-                                raise_status)
-from ..concurrency.write_set cimport (write_set_add, write_set_clear, write_set_count, write_set_free, write_set_get,
-                                      write_set_is_spilled, write_set_mark, write_set_new, write_set_payload,
-                                      write_set_rollback, write_set_tombstones)
+from phantomdb.core._ext.storage cimport (MAX_READ_BYTES, MAX_READ_KEYS, Operation, key_hash, operation_get,
+                                          prefix_of_hash)
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.concurrency cimport (READ_WRITTEN, Intents, copy_tombstones, intents_new,
+                                                      own_rows_cursor, read_set_add_key, read_set_begin_range,
+                                                      read_set_clear, read_set_extend_range, read_set_free,
+                                                      read_set_key_count, read_set_lower_range, read_set_new,
+                                                      read_set_range_count, write_set_add, write_set_clear,
+                                                      write_set_count, write_set_free, write_set_get,
+                                                      write_set_is_spilled, write_set_mark, write_set_new,
+                                                      write_set_payload, write_set_rollback, write_set_tombstones)
+from phantomdb.core._ext.storage.cursors cimport Cursor, RangeTombstone, VersionRef, compare_keys, gaps_clear
+from phantomdb.core._ext.storage.engine cimport (DURABILITY_COMMIT, Engine, Payload, Scan, Validation, growth_of_batch,
+                                                 is_inherited, load_value, open_scan, payload_add, read_key,
+                                                 routes_commit, routing_of)
+from phantomdb.core._ext.codec cimport PREFIX_BYTES, Key, bound_build, key_build, key_free
+from phantomdb.core._ext.support cimport (BUSY, CLOSED, CONFLICT, NO_OFFSET, NO_SPACE, TOO_LARGE, checked, error_detail,
+                                          load_u64, raise_status, sub_u32)
 
 cdef enum:
     FAST_BYTES = 2048

@@ -1,10 +1,9 @@
 """The writes of a statement at "read committed" that has not been validated and locked yet."""
 from libc.stddef cimport size_t
 
-from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_RANGE_DELETE
-from .transaction cimport TransactionCore
-from ..concurrency.write_set cimport write_set_is_spilled, write_set_payload
+from phantomdb.core._ext.storage cimport Operation, operation_get
+from phantomdb.core._ext.storage.sstable cimport KIND_RANGE_DELETE
+from phantomdb.core._ext.storage.concurrency cimport write_set_is_spilled, write_set_payload
 
 
 def unvalidated_keys(TransactionCore core not None, Py_ssize_t limit):

@@ -1,8 +1,8 @@
 # Flush and compaction: merges sources into new tables and drops the versions that no reader can see any more.
 from libc.stdint cimport uint32_t, uint64_t
 
-from ...support.platform cimport mutex_t
-from ..value_log.values cimport ValueLog
+from phantomdb.core._ext.support cimport mutex_t
+from phantomdb.core._ext.storage.value_log cimport ValueLog
 
 cdef struct Bucket:                  # a token bucket, stored as the time at which it has tokens again
     mutex_t mutex

@@ -3,9 +3,9 @@
 from collections.abc import Callable, Collection, Iterable
 from typing import TypeAlias, final
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
-from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
-from phantomdb.core._ext.storage.sstable.table import TableHandle
+from phantomdb.core._ext.storage.disk import FileSystem
+from phantomdb.core._ext.storage.memtable import MemtableHandle
+from phantomdb.core._ext.storage.sstable import TableHandle
 from phantomdb.core.storage.tree import TableProperties
 
 _Source: TypeAlias = MemtableHandle | list[TableHandle]

@@ -26,24 +26,20 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy
 
-from ..sstable.block cimport KIND_DELETE, KIND_POINTER
-from ..cursors.cursor cimport Cursor, RangeTombstone, compare_keys
-from ..disk.files cimport FileSystem, FileSystemHandle, fs_sync_dir, fs_unlink
-from ..memtable.memtable cimport MemtableHandle, memtable_cursor
-from ..cursors.merge cimport merge_cursor
-from ..owned_bytes cimport OwnedBytes, key_after, owned_equals, owned_set
-from ...support.platform cimport (load_ptr, load_u32, monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
-                                  sleep_us, store_u32)
-from .retention cimport Retention
-from .retention import joined_tombstones
-from ...support.status cimport CORRUPTION, FAILED, INVALID, NO_MEMORY, NO_OFFSET, fail, raise_status
-from ..sstable.table cimport Table, TableHandle
-from ..sstable.cursor cimport tables_cursor
-from ..sstable.writer cimport (TableOptions, TableSummary, SstWriter, summary_dict, sst_writer_add,
-                               sst_writer_add_tombstone, sst_writer_finish, sst_writer_free, sst_writer_open,
-                               sst_writer_size)
-from ..value_log.values cimport (VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, ValueLog, ValuePointer,
-                                 value_log_append, value_log_close, value_log_new, value_log_read, value_log_sync)
+from phantomdb.core._ext.storage.sstable cimport (KIND_DELETE, KIND_POINTER, SstWriter, Table, TableHandle,
+                                                  TableOptions, TableSummary, sst_writer_add, sst_writer_add_tombstone,
+                                                  sst_writer_finish, sst_writer_free, sst_writer_open, sst_writer_size,
+                                                  summary_dict, tables_cursor)
+from phantomdb.core._ext.storage.cursors cimport Cursor, RangeTombstone, compare_keys, merge_cursor
+from phantomdb.core._ext.storage.disk cimport FileSystem, FileSystemHandle, fs_sync_dir, fs_unlink
+from phantomdb.core._ext.storage.memtable cimport MemtableHandle, memtable_cursor
+from phantomdb.core._ext.storage cimport OwnedBytes, key_after, owned_equals, owned_set
+from phantomdb.core._ext.support cimport (CORRUPTION, FAILED, INVALID, NO_MEMORY, NO_OFFSET, fail, load_ptr, load_u32,
+                                          monotonic_ns, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
+                                          raise_status, sleep_us, store_u32)
+from phantomdb.core._ext.storage.value_log cimport (VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, ValueLog,
+                                                    ValuePointer, value_log_append, value_log_close, value_log_new,
+                                                    value_log_read, value_log_sync)
 
 cdef enum:
     READAHEAD_BYTES = 256 * 1024

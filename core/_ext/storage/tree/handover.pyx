@@ -11,16 +11,12 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy
 
-from ..sstable.block cimport BlockEntry, BlockHeader, block_entry, block_prefix, block_prefix_size
-from ..sstable.cache cimport cache_drop
-from ..cursors.cursor cimport Cursor
-from ..sstable.frames cimport Frame, frame_release, frame_retain
-from ..guard cimport guard_enter, guard_exit
-from ...support.platform cimport load_ptr
-from ...support.status cimport OK
-from ..sstable.table cimport Table, TableHandle, TableReader
-from ..sstable.cursor cimport tables_cursor
-from ..sstable.format cimport HeapBuffer, heap_free, heap_reserve
+from phantomdb.core._ext.storage.sstable cimport (BlockEntry, BlockHeader, Frame, HeapBuffer, Table, TableHandle,
+                                                  TableReader, block_entry, block_prefix, block_prefix_size, cache_drop,
+                                                  frame_release, frame_retain, heap_free, heap_reserve, tables_cursor)
+from phantomdb.core._ext.storage.cursors cimport Cursor
+from phantomdb.core._ext.storage cimport guard_enter, guard_exit
+from phantomdb.core._ext.support cimport OK, load_ptr
 
 
 cdef enum:

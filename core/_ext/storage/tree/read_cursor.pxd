@@ -3,10 +3,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..cursors.cursor cimport Cursor, RangeTombstone
-from ..cursors.gaps cimport DeadKeys
-from .view cimport View
-from ..cursors.watermarks cimport Watermarks
+from phantomdb.core._ext.storage.cursors cimport Cursor, DeadKeys, RangeTombstone, Watermarks
 
 cdef struct ReadCursor:
     # current row; borrowed until the next move

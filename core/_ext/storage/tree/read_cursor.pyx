@@ -17,18 +17,16 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memset
 
-from ..sstable.block cimport KIND_DELETE
-from ..census cimport READ_CURSOR, count_birth, count_death
-from ..cursors.cursor cimport Cursor, RangeTombstone, bound_word, compare_keys, key_word
-from ..cursors.gaps cimport dead_keys_add, dead_keys_end, dead_keys_free
-from ..cursors.merge cimport is_merge_cursor, merge_set_bounds
-from ..owned_bytes cimport OwnedBytes, copy_bytes, key_after, owned_equals, owned_set
-from ...support.status cimport NO_MEMORY
-from ..cursors.tombstones cimport (WANTS_ALL, Fragment, TombstoneIndex, TombstoneSearch, fragment_ends_before,
-                                   fragment_search, fragment_starts_behind, tombstone_index_extend,
-                                   tombstone_index_free, tombstone_search, tombstones_find)
-from .view cimport View, view_find_tombstones
-from ..cursors.watermarks cimport Watermarks, watermarks_add
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE
+from phantomdb.core._ext.storage cimport (READ_CURSOR, OwnedBytes, copy_bytes, count_birth, count_death, key_after,
+                                          owned_equals, owned_set)
+from phantomdb.core._ext.storage.cursors cimport (WANTS_ALL, Cursor, Fragment, RangeTombstone, TombstoneIndex,
+                                                  TombstoneSearch, Watermarks, bound_word, compare_keys, dead_keys_add,
+                                                  dead_keys_end, dead_keys_free, fragment_ends_before, fragment_search,
+                                                  fragment_starts_behind, is_merge_cursor, key_word, merge_set_bounds,
+                                                  tombstone_index_extend, tombstone_index_free, tombstone_search,
+                                                  tombstones_find, watermarks_add)
+from phantomdb.core._ext.support cimport NO_MEMORY
 
 cdef enum:
     STEPS_BEFORE_SEEK = 8

@@ -2,8 +2,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..cursors.cursor cimport RangeTombstone
-from ..cursors.tombstones cimport Fragment, TombstoneIndex
+from phantomdb.core._ext.storage.cursors cimport Fragment, RangeTombstone, TombstoneIndex
 
 cdef enum:
     INFINITE_TS = 0xFFFFFFFFFFFFFFFF

@@ -25,10 +25,10 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
-from ..cursors.cursor cimport RangeTombstone, compare_keys
-from ..cursors.tombstones cimport (TombstoneSearch, fragment_ends_before, fragment_search, tombstone_index_extend,
-                                   tombstone_index_free, tombstones_find)
-from ..shards cimport LATE_PREFIX
+from phantomdb.core._ext.storage.cursors cimport (RangeTombstone, TombstoneSearch, compare_keys, fragment_ends_before,
+                                                  fragment_search, tombstone_index_extend, tombstone_index_free,
+                                                  tombstones_find)
+from phantomdb.core._ext.storage cimport LATE_PREFIX
 
 
 cdef void *_allocate(size_t size) except NULL:

@@ -7,10 +7,9 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef
-from ..cursors.tombstones cimport TombstoneIndex, TombstoneSearch
-from ..memtable.memtable cimport Memtable
-from ..sstable.table cimport Table
+from phantomdb.core._ext.storage.cursors cimport Cursor, RangeTombstone, TombstoneIndex, TombstoneSearch, VersionRef
+from phantomdb.core._ext.storage.memtable cimport Memtable
+from phantomdb.core._ext.storage.sstable cimport Table
 
 cdef struct Level:
     uint32_t count

@@ -9,19 +9,15 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc, qsort, realloc
 from libc.string cimport memcpy
 
-from ..sstable.block cimport KIND_DELETE
-from ..census cimport VIEW, count_birth, count_death
-from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
-from ..limits cimport MAX_LEVELS
-from ..memtable.memtable cimport (Memtable, memtable_cursor, memtable_find_tombstones, memtable_get, memtable_prefetch,
-                                  memtable_release, memtable_retain)
-from ..memtable.slots cimport prefetch_entry
-from ...support.platform cimport add_u32, load_u32, relaxed_u64, sub_u32
-from ..cursors.tombstones cimport (WANTS_ANY, TombstoneSearch, tombstone_index_copy, tombstone_index_extend,
-                                   tombstone_index_free, tombstone_search, tombstones_find)
-from ...support.status cimport NO_MEMORY, NO_OFFSET, fail
-from ..sstable.table cimport Table, table_get, table_prefetch, table_prefetch_entry, table_release, table_retain
-from ..sstable.cursor cimport tables_cursor
+from phantomdb.core._ext.storage.sstable cimport (KIND_DELETE, Table, table_get, table_prefetch, table_prefetch_entry,
+                                                  table_release, table_retain, tables_cursor)
+from phantomdb.core._ext.storage cimport MAX_LEVELS, VIEW, count_birth, count_death
+from phantomdb.core._ext.storage.cursors cimport (WANTS_ANY, Cursor, RangeTombstone, TombstoneSearch, VersionRef,
+                                                  compare_keys, tombstone_index_copy, tombstone_index_extend,
+                                                  tombstone_index_free, tombstone_search, tombstones_find)
+from phantomdb.core._ext.storage.memtable cimport (Memtable, memtable_cursor, memtable_find_tombstones, memtable_get,
+                                                   memtable_prefetch, memtable_release, memtable_retain, prefetch_entry)
+from phantomdb.core._ext.support cimport NO_MEMORY, NO_OFFSET, add_u32, fail, load_u32, relaxed_u64, sub_u32
 
 
 cdef View *view_new(uint32_t partition_count) noexcept nogil:

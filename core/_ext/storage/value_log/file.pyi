@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import final
 
-from phantomdb.core._ext.storage.disk.files import FileSystem
+from phantomdb.core._ext.storage.disk import FileSystem
 
 def unpack_pointer(pointer: bytes) -> tuple[int, int, int, int, int]:
     """(file number, offset, value size, key size, CRC) of a pointer as it is stored."""

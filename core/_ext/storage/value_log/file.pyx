@@ -14,12 +14,9 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from ..disk.files cimport OPEN_READ, File, FileHandle, FileSystem, file_pread, file_pread_exact
-from ..hashing cimport crc32c
-from ...support.platform cimport get_u32, get_u64
-from ...support.status cimport CORRUPTION, INVALID, NO_OFFSET, OK, fail, raise_status
-from .values cimport (VALUE_FILE_HEADER_BYTES, VALUE_POINTER_BYTES, VALUE_RECORD_HEADER_BYTES, ValuePointer,
-                      value_header_check, value_header_put)
+from phantomdb.core._ext.storage.disk cimport OPEN_READ, File, FileHandle, FileSystem, file_pread, file_pread_exact
+from phantomdb.core._ext.storage cimport crc32c
+from phantomdb.core._ext.support cimport CORRUPTION, INVALID, NO_OFFSET, OK, fail, get_u32, get_u64, raise_status
 
 cdef enum:
     CHUNK_BYTES = 1 << 20            # read at a time

@@ -5,7 +5,7 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ..disk.files cimport FileHandle, FileSystemHandle
+from phantomdb.core._ext.storage.disk cimport FileHandle, FileSystemHandle
 
 cdef enum:
     VALUE_POINTER_BYTES = 32

@@ -22,14 +22,14 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp, memcpy, memset, strlen
 
-from ..census cimport VALUE_LOG, count_birth, count_death
-from ..disk.files cimport (OPEN_CREATE, OPEN_READ, FileHandle, FileSystemHandle, file_close, file_pread_exact,
-                           file_pwrite, file_sync, file_truncate, fs_open, fs_sync_dir, fs_unlink)
-from ..hashing cimport crc32c
-from ...support.platform cimport (get_u32, get_u64, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock, mutex_t,
-                                  mutex_unlock, put_u32, put_u64, store_u32, store_u64)
-from ...support.status cimport (CORRUPTION, FAILED, NEWER_FORMAT, NO_MEMORY, NO_OFFSET, NOT_FOUND, OK, TOO_LARGE,
-                                ErrorDetail, error_detail, fail)
+from phantomdb.core._ext.storage cimport VALUE_LOG, count_birth, count_death, crc32c
+from phantomdb.core._ext.storage.disk cimport (OPEN_CREATE, OPEN_READ, FileHandle, FileSystemHandle, file_close,
+                                               file_pread_exact, file_pwrite, file_sync, file_truncate, fs_open,
+                                               fs_sync_dir, fs_unlink)
+from phantomdb.core._ext.support cimport (CORRUPTION, FAILED, NEWER_FORMAT, NOT_FOUND, NO_MEMORY, NO_OFFSET, OK,
+                                          TOO_LARGE, ErrorDetail, error_detail, fail, get_u32, get_u64, load_u32,
+                                          load_u64, mutex_destroy, mutex_init, mutex_lock, mutex_t, mutex_unlock,
+                                          put_u32, put_u64, store_u32, store_u64)
 
 cdef enum:
     OPEN_FILES_MAX = 64              # in the table; an evicted file stays open while it is in use

@@ -14,7 +14,7 @@ from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.routines.aggregates.support import call_of
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.syntax.parse import Statement
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.catalog.objects import Function, Support, Transition
 from phantomdb.query.catalog.signatures import current_type
 from phantomdb.query.errors import NullValueNotAllowed

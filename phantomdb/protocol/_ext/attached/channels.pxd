@@ -3,11 +3,9 @@
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t
 
-from .between cimport line_t
-from .messages cimport Answer, Request
-from phantomdb.core._ext.support.platform cimport mutex_t
-from phantomdb.core._ext.storage.sstable.format cimport HeapBuffer
-from phantomdb.core._ext.storage.concurrency.read_set cimport ReadSet
+from phantomdb.core._ext.support cimport mutex_t
+from phantomdb.core._ext.storage.sstable cimport HeapBuffer
+from phantomdb.core._ext.storage.concurrency cimport ReadSet
 
 cdef struct Channel:
     line_t line

@@ -4,14 +4,12 @@ from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy
 from posix.unistd cimport _exit, close
 
-from .between cimport line_await, line_end, line_free, line_offer, line_receive, line_send
-from phantomdb.core._ext.support.platform cimport (load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
-                                                   store_u32)
-from phantomdb.core._ext.storage.sstable.format cimport heap_free, heap_reserve
-from phantomdb.core._ext.support.status cimport (CLOSED, NO_MEMORY, NO_OFFSET, RAISED, ErrorDetail, error_detail, fail,
-                                                 fail_errno)
-from phantomdb.core._ext.support.status import keep_raised
-from phantomdb.core._ext.storage.concurrency.read_set cimport read_set_free
+from phantomdb.core._ext.support cimport (CLOSED, NO_MEMORY, NO_OFFSET, RAISED, ErrorDetail, error_detail, fail,
+                                          fail_errno, load_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock,
+                                          store_u32)
+from phantomdb.core._ext.storage.sstable cimport heap_free, heap_reserve
+from phantomdb.core._ext.support import keep_raised
+from phantomdb.core._ext.storage.concurrency cimport read_set_free
 
 cdef enum:
     IDLE_MAX = 32                    # channels; each costs the owner a thread

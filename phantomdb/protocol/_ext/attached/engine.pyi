@@ -2,8 +2,8 @@
 
 from collections.abc import Callable
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.transactions import TransactionCore
 
 class AttachedEngine(Engine):
     """An engine without a log. It is usable after attach(). Once the owner is gone, each call raises DatabaseClosed,

@@ -14,35 +14,22 @@ from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 from posix.mman cimport munmap
 
-from .between cimport line_await, map_for_reading
-from .channels cimport Channel, Channels
-from .messages cimport (ADD_INTENTS, CALL, CHECK_WRITES, COMMIT, FINISH_COMMIT, HAS_ENDED, HOLDER, IS_WATCHED,
-                        LEARN_GAP, LOCK_KEY, LOCKS_READS, MAY_WAIT, ONLY_LOCKS, RELEASE, VALIDATE_AND_LOCK, VALIDATES,
-                        VIEW, WATCH, WRITTEN_KEYS, Answer, Request, decode_reads)
-from .page cimport GAP_KEY_BYTES, Page, SharedGap
-from .views cimport Head, build_view, list_known
-from phantomdb.core._ext.storage.sharding.batches cimport add_reads
-from phantomdb.core._ext.storage.cursors.gaps cimport MAX_GAPS, DeadKeys, gaps_add, gaps_clear
-from phantomdb.core._ext.storage.engine.engine cimport DURABILITY_COMMIT, Engine, Validation
-from phantomdb.core._ext.storage.guard cimport guard_defer, guard_poll
-from phantomdb.core._ext.storage.interpreter cimport PyGILState_GetThisThreadState, PyThreadState_GetUnchecked
-from phantomdb.core._ext.storage.owned_bytes cimport OwnedBytes
-from phantomdb.core._ext.support.platform cimport (add_u32, full_fence, load_u32, load_u64, monotonic_ns, mutex_destroy,
-                                                   mutex_init, mutex_lock, mutex_t, mutex_trylock, mutex_unlock,
-                                                   store_ptr, store_u32, store_u64, sub_u32)
-from phantomdb.core._ext.storage.engine.quorum cimport quorum_new
-from phantomdb.core._ext.storage.shards cimport Sharding, note_rule
-from phantomdb.core._ext.storage.sstable.format cimport HeapBuffer, heap_append, heap_free
-from phantomdb.core._ext.support.status cimport (BUSY, CLOSED, COMMIT_UNKNOWN, CONFLICT, NO_MEMORY, NO_OFFSET, RAISED,
-                                                 error_detail, fail, fail_errno, raise_status)
-from phantomdb.core._ext.support.status import keep_raised
-from phantomdb.core._ext.storage.concurrency.intents cimport (Intents, intents_add, intents_free, intents_lock,
-                                                              intents_spill)
-from phantomdb.core._ext.storage.concurrency.read_set cimport ReadSet, read_set_clear, read_set_free, read_set_new
-from phantomdb.core._ext.storage.transactions.row_locks cimport bit_of, intents_of
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.storage.tree.view cimport View, view_release, view_retain
-from phantomdb.core._ext.storage.value_log.values cimport value_log_remove
+from phantomdb.core._ext.storage.sharding cimport add_reads
+from phantomdb.core._ext.storage.cursors cimport MAX_GAPS, DeadKeys, gaps_add, gaps_clear
+from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, Engine, Validation, quorum_new
+from phantomdb.core._ext.storage cimport (OwnedBytes, PyGILState_GetThisThreadState, PyThreadState_GetUnchecked,
+                                          Sharding, guard_defer, guard_poll, note_rule)
+from phantomdb.core._ext.support cimport (BUSY, CLOSED, COMMIT_UNKNOWN, CONFLICT, NO_MEMORY, NO_OFFSET, RAISED, add_u32,
+                                          error_detail, fail, fail_errno, full_fence, load_u32, load_u64, monotonic_ns,
+                                          mutex_destroy, mutex_init, mutex_lock, mutex_t, mutex_trylock, mutex_unlock,
+                                          raise_status, store_ptr, store_u32, store_u64, sub_u32)
+from phantomdb.core._ext.storage.sstable cimport HeapBuffer, heap_append, heap_free
+from phantomdb.core._ext.support import keep_raised
+from phantomdb.core._ext.storage.concurrency cimport (Intents, ReadSet, intents_add, intents_free, intents_lock,
+                                                      intents_spill, read_set_clear, read_set_free, read_set_new)
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, bit_of, intents_of
+from phantomdb.core._ext.storage.tree cimport View, view_release, view_retain
+from phantomdb.core._ext.storage.value_log cimport value_log_remove
 
 
 cdef struct BorrowedView:            # the owner keeps its files until this process has no reader of it

@@ -4,10 +4,9 @@
 # counts itself, and the last user of one that has ended releases its intents.
 from libc.stdint cimport uint32_t, uint64_t
 
-from .messages cimport Request
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.support.platform cimport mutex_t
-from phantomdb.core._ext.storage.concurrency.intents cimport Intents
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.support cimport mutex_t
+from phantomdb.core._ext.storage.concurrency cimport Intents
 
 cdef struct Watcher:
     int socket                       # gets the transaction's number when the intents end

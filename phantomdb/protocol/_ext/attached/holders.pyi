@@ -2,7 +2,7 @@
 
 from typing import Self
 
-from phantomdb.core._ext.storage.engine.engine import Engine
+from phantomdb.core._ext.storage.engine import Engine
 
 class Holders:
     """Those of all workers. Each Attachment must be closed before it goes."""

@@ -2,10 +2,8 @@
 cimport cython
 from libc.stdlib cimport calloc, free, malloc
 
-from .between cimport send_notice
-from .messages cimport HAS_ENDED, IS_WATCHED, LOCKS_READS, NEEDS_LOCK_TABLE, ONLY_LOCKS
-from phantomdb.core._ext.support.platform cimport load_u64, mutex_destroy, mutex_init, mutex_lock, mutex_unlock
-from phantomdb.core._ext.storage.concurrency.intents cimport intents_new
+from phantomdb.core._ext.support cimport load_u64, mutex_destroy, mutex_init, mutex_lock, mutex_unlock
+from phantomdb.core._ext.storage.concurrency cimport intents_new
 
 
 cdef void wake_watchers(Holder *holder) noexcept nogil:

@@ -7,13 +7,11 @@
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.batch cimport Operation, operation_get
-from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
-from phantomdb.core._ext.storage.sstable.block cimport KIND_RANGE_DELETE
-from phantomdb.core._ext.support.status cimport INVALID, NO_OFFSET, fail
-from phantomdb.core._ext.storage.concurrency.read_set cimport (READ_VALUE, ReadSet, read_set_begin_range,
-                                                               read_set_flag_key)
+from phantomdb.core._ext.storage cimport Operation, key_hash, operation_get
+from phantomdb.core._ext.codec cimport MAX_KEY_BYTES, PREFIX_BYTES
+from phantomdb.core._ext.storage.sstable cimport KIND_RANGE_DELETE
+from phantomdb.core._ext.support cimport INVALID, NO_OFFSET, fail
+from phantomdb.core._ext.storage.concurrency cimport READ_VALUE, ReadSet, read_set_begin_range, read_set_flag_key
 
 cdef enum Kind:                      # the method of Engine that the owner runs, or:
     COMMIT = 1

@@ -10,9 +10,7 @@ from libc.errno cimport errno
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from posix.mman cimport MAP_FAILED, MAP_SHARED, PROT_READ, PROT_WRITE, mmap, munmap
 
-from .between cimport swap_u64
-from phantomdb.core._ext.support.platform cimport load_u64, store_u64
-from phantomdb.core._ext.support.status cimport fail_errno, raise_status
+from phantomdb.core._ext.support cimport fail_errno, load_u64, raise_status, store_u64
 
 cdef enum:
     SLOT_COUNT = 1024

@@ -7,7 +7,7 @@
 # So a worker that has the view and the gaps of the page has all that the timestamps show.
 from libc.stdint cimport uint32_t, uint64_t
 
-from phantomdb.core._ext.storage.cursors.gaps cimport MAX_GAPS
+from phantomdb.core._ext.storage.cursors cimport MAX_GAPS
 
 cdef enum:
     GAP_KEY_BYTES = 248              # gaps with longer bounds are not shared

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable
 from typing import Self, TypeVar, final
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.protocol._ext.attached.holders import Holders
 from phantomdb.protocol._ext.attached.sharing import SharingEngine
 

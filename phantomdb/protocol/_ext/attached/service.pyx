@@ -11,36 +11,24 @@ from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 from posix.unistd cimport close
 
-from .between cimport line_accept, line_await, line_end, line_free, line_receive, line_send, line_t, send_descriptor
-from .holders cimport Holder, Holders
-from .messages cimport (ADD_INTENTS, CALL, CHECK_WRITES, COMMIT, FINISH_COMMIT, HOLDER, LEARN_GAP, LOCK_KEY, MAY_WAIT,
-                        RELEASE, VALIDATE_AND_LOCK, VALIDATES, VIEW, WATCH, WRITTEN_KEYS, Answer, Request, decode_reads,
-                        is_key_size, malformed)
-from .sharing cimport SharingEngine
-from .views cimport describe_view
-from phantomdb.core._ext.storage.batch cimport Operation, operation_get
-from phantomdb.core._ext.storage.cursors.gaps cimport DeadKeys
-from phantomdb.core._ext.storage.engine.engine cimport DURABILITY_COMMIT, Validation
-from phantomdb.core._ext.storage.engine.full_disk cimport refuse_growing_batch
-from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
-from phantomdb.core._ext.codec.keys cimport MAX_VALUE_BYTES, PREFIX_BYTES
-from phantomdb.core._ext.support.platform cimport (add_u32, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock,
-                                                   mutex_t, mutex_unlock, store_u32, sub_u32)
-from phantomdb.core._ext.storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_localise
-from phantomdb.core._ext.storage.shards cimport LATE_PREFIX, RULES_PREFIX
-from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
-from phantomdb.core._ext.storage.sstable.format cimport HeapBuffer, heap_append, heap_free, heap_reserve
-from phantomdb.core._ext.support.status cimport (BUSY, COMMIT_UNKNOWN, IO_ERROR, NO_MEMORY, NO_OFFSET, ErrorDetail,
-                                                 error_detail, fail, raise_status)
-from phantomdb.core._ext.storage.concurrency.intents cimport Intents, intents_holder, intents_lock
-from phantomdb.core._ext.storage.concurrency.read_set cimport ReadSet, read_set_clear, read_set_free, read_set_new
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_add, write_set_mark
-from phantomdb.core._ext.storage.tree.view cimport View, view_release
-from phantomdb.core._ext.storage.value_log.values cimport value_log_sync
+from phantomdb.core._ext.storage cimport LATE_PREFIX, RULES_PREFIX, Operation, key_hash, operation_get, prefix_of_hash
+from phantomdb.core._ext.storage.cursors cimport DeadKeys
+from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, Validation, refuse_growing_batch
+from phantomdb.core._ext.codec cimport MAX_VALUE_BYTES, PREFIX_BYTES
+from phantomdb.core._ext.support cimport (BUSY, COMMIT_UNKNOWN, IO_ERROR, NO_MEMORY, NO_OFFSET, ErrorDetail, add_u32,
+                                          error_detail, fail, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock,
+                                          mutex_t, mutex_unlock, raise_status, store_u32, sub_u32)
+from phantomdb.core._ext.storage.replicas cimport ENTRY_HEADER_BYTES, entry_localise
+from phantomdb.core._ext.storage.sstable cimport (KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE, HeapBuffer, heap_append,
+                                                  heap_free, heap_reserve)
+from phantomdb.core._ext.storage.concurrency cimport (Intents, ReadSet, intents_holder, intents_lock, read_set_clear,
+                                                      read_set_free, read_set_new, write_set_add, write_set_mark)
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.storage.tree cimport View, view_release
+from phantomdb.core._ext.storage.value_log cimport value_log_sync
 
 cdef list io_observers               # a C variable, which the import sets
-from phantomdb.core._ext.support.status import io_observers
+from phantomdb.core._ext.support import io_observers
 
 cdef enum:
     IDLE_BYTES = 65536               # of a channel's buffers between two requests

@@ -1,11 +1,10 @@
 # The owner's engine: once share() is called, its memtables lie in shared memory, and it keeps the page up to date.
 from libc.stdint cimport uint64_t
 
-from .page cimport Page
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.storage.memtable.memtable cimport Memtable
-from phantomdb.core._ext.support.platform cimport mutex_t
-from phantomdb.core._ext.storage.tree.view cimport View
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage.memtable cimport Memtable
+from phantomdb.core._ext.support cimport mutex_t
+from phantomdb.core._ext.storage.tree cimport View
 
 cdef struct SharedMemtable:
     Memtable *memtable               # of the current view, which has the reference

@@ -1,7 +1,7 @@
 """The owner's engine, whose memtables and newest timestamp other processes can read."""
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.replicas.replication import Replica
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.replicas import Replica
 
 class SharingEngine(Engine):
     """An engine that other processes can read once share() is called. Until then it is an ordinary one."""

@@ -11,22 +11,17 @@ from libc.string cimport memcmp, memcpy
 from posix.mman cimport munmap
 from posix.unistd cimport close
 
-from .between cimport raise_u64, share_memory
-from .page cimport GAP_KEY_BYTES, SharedGap
-from phantomdb.core._ext.storage.cursors.cursor cimport KEY_SLACK_BYTES
-from phantomdb.core._ext.storage.cursors.gaps cimport DeadKeys, Gap, gaps_clear
-from phantomdb.core._ext.storage.engine.engine cimport DURABILITY_COMMIT, WORK_FLUSH
-from phantomdb.core._ext.storage.log.writer cimport log_current_segment, log_wait_durable
-from phantomdb.core._ext.storage.memtable.arena cimport arena_adopt, arena_unmap
-from phantomdb.core._ext.storage.memtable.memtable cimport (MEMTABLE_MAX_HEIGHT, memtable_new, memtable_order,
-                                                            memtable_release)
-from phantomdb.core._ext.storage.memtable.node cimport node_at
-from phantomdb.core._ext.support.platform cimport (add_u32, add_u64, load_u64, mutex_destroy, mutex_init, mutex_lock,
-                                                   mutex_trylock, mutex_unlock, store_ptr, store_u64)
-from phantomdb.core._ext.storage.replicas.replication cimport Replica
-from phantomdb.core._ext.storage.shards cimport Sharding
-from phantomdb.core._ext.support.status cimport NO_MEMORY, NO_OFFSET, error_detail, fail, fail_errno, raise_status
-from phantomdb.core._ext.storage.tree.view cimport view_release, view_with_memtable
+from phantomdb.core._ext.storage.cursors cimport KEY_SLACK_BYTES, DeadKeys, Gap, gaps_clear
+from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, WORK_FLUSH
+from phantomdb.core._ext.storage.log cimport log_current_segment, log_wait_durable
+from phantomdb.core._ext.storage.memtable cimport (MEMTABLE_MAX_HEIGHT, arena_adopt, arena_unmap, memtable_new,
+                                                   memtable_order, memtable_release, node_at)
+from phantomdb.core._ext.support cimport (NO_MEMORY, NO_OFFSET, add_u32, add_u64, error_detail, fail, fail_errno,
+                                          load_u64, mutex_destroy, mutex_init, mutex_lock, mutex_trylock, mutex_unlock,
+                                          raise_status, store_ptr, store_u64)
+from phantomdb.core._ext.storage.replicas cimport Replica
+from phantomdb.core._ext.storage cimport Sharding
+from phantomdb.core._ext.storage.tree cimport view_release, view_with_memtable
 
 
 cdef void move_arena(Memtable *memtable, char *arena) noexcept nogil:

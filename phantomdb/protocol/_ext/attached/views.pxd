@@ -10,11 +10,10 @@
 from libc.stdint cimport uint64_t
 from libc.stddef cimport size_t
 
-from .sharing cimport SharingEngine
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.storage.shards cimport Sharding
-from phantomdb.core._ext.storage.sstable.format cimport HeapBuffer
-from phantomdb.core._ext.storage.tree.view cimport View
+from phantomdb.core._ext.storage.engine cimport Engine
+from phantomdb.core._ext.storage cimport Sharding
+from phantomdb.core._ext.storage.sstable cimport HeapBuffer
+from phantomdb.core._ext.storage.tree cimport View
 
 cdef struct Head:
     uint64_t view_number             # of the page

@@ -7,17 +7,14 @@ from libc.string cimport memcpy, strlen
 from posix.fcntl cimport fcntl
 from posix.unistd cimport close
 
-from .between cimport map_for_reading, receive_descriptor
-from .sharing cimport SharedMemtable, move_arena
-from phantomdb.core._ext.storage.cursors.cursor cimport KEY_SLACK_BYTES, RangeTombstone
-from phantomdb.core._ext.storage.memtable.memtable cimport (MEMTABLE_MAX_HEIGHT, Memtable, memtable_add_tombstone,
-                                                            memtable_new, memtable_release, memtable_retain)
-from phantomdb.core._ext.support.platform cimport load_ptr, load_u32, load_u64, mutex_lock, mutex_unlock, store_u64
-from phantomdb.core._ext.storage.sstable.format cimport heap_append, heap_free
-from phantomdb.core._ext.storage.sstable.table cimport Table, table_new, table_retain
-from phantomdb.core._ext.support.status cimport INVALID, NO_MEMORY, NO_OFFSET, fail, fail_errno
-from phantomdb.core._ext.storage.tree.view cimport (Level, Partition, view_gather_tombstones, view_new, view_release,
-                                                    view_retain)
+from phantomdb.core._ext.storage.cursors cimport KEY_SLACK_BYTES, RangeTombstone
+from phantomdb.core._ext.storage.memtable cimport (MEMTABLE_MAX_HEIGHT, Memtable, memtable_add_tombstone, memtable_new,
+                                                   memtable_release, memtable_retain)
+from phantomdb.core._ext.support cimport (INVALID, NO_MEMORY, NO_OFFSET, fail, fail_errno, load_ptr, load_u32, load_u64,
+                                          mutex_lock, mutex_unlock, store_u64)
+from phantomdb.core._ext.storage.sstable cimport Table, heap_append, heap_free, table_new, table_retain
+from phantomdb.core._ext.storage.tree cimport (Level, Partition, view_gather_tombstones, view_new, view_release,
+                                               view_retain)
 
 cdef extern from "<fcntl.h>":
     enum: F_DUPFD_CLOEXEC

@@ -23,8 +23,8 @@ from itertools import chain, pairwise
 from msgspec.structs import replace
 
 from phantomdb.cluster.groups.map import PREFIX as NOTE_PREFIX
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.storage.backlog import Backlog, add_writes, backlog_of
 from phantomdb.core.storage.commits import Write

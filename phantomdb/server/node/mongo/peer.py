@@ -10,8 +10,7 @@ from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import waiting
 from phantomdb.query.errors import StatementCancelled
-from phantomdb.server._ext.answering import Answering
-from phantomdb.server._ext.sending import STRANGER_BYTES_MAX, STREAMED_BYTES, UNREAD_BYTES
+from phantomdb.server._ext import STRANGER_BYTES_MAX, STREAMED_BYTES, UNREAD_BYTES, Answering
 from phantomdb.server.admission.client import Client
 
 if TYPE_CHECKING:

@@ -10,8 +10,7 @@ from phantomdb.core.errors import CorruptionError
 from phantomdb.protocol import curve
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.query.roles import role_named
-from phantomdb.server._ext.relaying import Framing, ShadowEnd
-from phantomdb.server._ext.sending import Sender
+from phantomdb.server._ext import Framing, Sender, ShadowEnd
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.node.mongo.peer import WirePeer
 from phantomdb.server.node.shadows import frames

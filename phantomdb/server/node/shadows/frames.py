@@ -22,7 +22,7 @@ import struct
 from msgspec import Struct
 
 from phantomdb.core.errors import CorruptionError
-from phantomdb.server._ext import relaying
+from phantomdb.server import _ext as relaying
 
 # For clients of PostgreSQL's and of MongoDB's protocol. No message of either begins like this.
 MAGIC, MONGO_MAGIC = b"\xfe\xff\xff\xffshd1", b"\xfe\xff\xff\xffmdb1"

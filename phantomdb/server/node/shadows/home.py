@@ -18,9 +18,7 @@ from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import thread
 from phantomdb.query.errors import SessionTerminated
 from phantomdb.query.frontends.moving import INSIDE, OUTSIDE, Loss
-from phantomdb.server._ext.answering import WAITING_BYTES
-from phantomdb.server._ext.relaying import HomeEnd
-from phantomdb.server._ext.sending import STREAMED_BYTES
+from phantomdb.server._ext import STREAMED_BYTES, WAITING_BYTES, HomeEnd
 from phantomdb.server.delivery import Delivery
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import Conversation

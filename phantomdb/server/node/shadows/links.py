@@ -15,8 +15,7 @@ from phantomdb.core.errors import CorruptionError, PhantomError
 from phantomdb.protocol import curve
 from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.sockets import ask_whether_alive
-from phantomdb.server._ext.relaying import Framing, LinkEnd
-from phantomdb.server._ext.sending import RECEIVED_BYTES
+from phantomdb.server._ext import RECEIVED_BYTES, Framing, LinkEnd
 from phantomdb.server.node.shadows.frames import FRAME_BYTES_MAX, HELLO, MAGIC, MONGO_MAGIC, Hello
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from typing import Annotated
 
 import msgspec
 
-from phantomdb.core._ext.codec import document
+from phantomdb.core._ext import codec as document
 from phantomdb.core.errors import CorruptionError
 from phantomdb.query.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.server.failures import Invalid

@@ -12,16 +12,15 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free, malloc, realloc
 from libc.string cimport memcpy, memset, strlen
 
-from phantomdb.core._ext.support.platform cimport add_u32, load_u32, sub_u32
-from phantomdb.core._ext.support.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, TOO_LARGE, fail
-from phantomdb.core._ext.codec.document cimport Container, container_open, container_piece
-from phantomdb.core._ext.codec.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_SCALE_BIAS, DECIMAL_SMALL_MAX, Number,
-                                                Span, VALUE_ANY, VALUE_ARRAY, VALUE_BOOL, VALUE_BYTES, VALUE_DATE,
-                                                VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_INTERVAL, VALUE_JSON,
-                                                VALUE_NULL, VALUE_OBJECT_ID, VALUE_TEXT, VALUE_TIME, VALUE_TIMESTAMP,
-                                                VALUE_TIMESTAMPTZ, VALUE_UUID, buffer_append, buffer_byte, buffer_free,
-                                                buffer_init, buffer_reserve, float_get, int_get, is_utf8, moment_get,
-                                                moment_text, number_get, span_get)
+from phantomdb.core._ext.support cimport (CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, TOO_LARGE, add_u32, fail, load_u32,
+                                          sub_u32)
+from phantomdb.core._ext.codec cimport (DECIMAL_NEGATIVE, DECIMAL_SCALE_BIAS, DECIMAL_SMALL_MAX, VALUE_ANY, VALUE_ARRAY,
+                                        VALUE_BOOL, VALUE_BYTES, VALUE_DATE, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT,
+                                        VALUE_INTERVAL, VALUE_JSON, VALUE_NULL, VALUE_OBJECT_ID, VALUE_TEXT, VALUE_TIME,
+                                        VALUE_TIMESTAMP, VALUE_TIMESTAMPTZ, VALUE_UUID, Buffer, Container, Number, Span,
+                                        buffer_append, buffer_byte, buffer_free, buffer_init, buffer_reserve,
+                                        container_open, container_piece, float_get, int_get, is_utf8, moment_get,
+                                        moment_text, number_get, span_get)
 
 cdef extern from *:
     ctypedef unsigned long long uint128_t "unsigned __int128"

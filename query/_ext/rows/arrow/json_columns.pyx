@@ -9,16 +9,13 @@ from libc.stdint cimport int32_t, int64_t, uint8_t, uint64_t
 from libc.stdlib cimport qsort
 from libc.string cimport memchr, memcmp
 
-from phantomdb.core._ext.support.status cimport checked, raise_status
-from ...text.json_parsing cimport string_append, text_to_document
-from ...text.json_text cimport MARK_START, JsonScan, next_part, scan_open
-from phantomdb.core._ext.codec.document cimport (MAX_DOCUMENT_DEPTH, Container, container_find, container_open,
-                                                 container_piece)
-from phantomdb.core._ext.codec.objects cimport float_text
-from phantomdb.core._ext.codec.scalars cimport (VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT,
-                                                VALUE_JSON, VALUE_NULL, VALUE_TEXT, Buffer, buffer_append, buffer_byte,
-                                                buffer_free, buffer_init, digits_append, float_get, int_get, is_scalar,
-                                                number_text)
+from phantomdb.core._ext.support cimport checked, raise_status
+from phantomdb.query._ext.text cimport MARK_START, JsonScan, next_part, scan_open, string_append, text_to_document
+from phantomdb.core._ext.codec cimport (MAX_DOCUMENT_DEPTH, VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_FLOAT,
+                                        VALUE_INT, VALUE_JSON, VALUE_NULL, VALUE_TEXT, Buffer, Container, buffer_append,
+                                        buffer_byte, buffer_free, buffer_init, container_find, container_open,
+                                        container_piece, digits_append, float_get, float_text, int_get, is_scalar,
+                                        number_text)
 
 cdef enum:
     STEPS_PER_BYTE = 64              # of a containment test; a longer one is left to the definition, which can be ended

@@ -3,11 +3,10 @@
 from collections.abc import Iterator, Sequence
 from typing import Final, Self
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.codec.record import RecordCodec
-from phantomdb.core._ext.storage.engine.scan import Scan
-from phantomdb.core._ext.storage.transactions.transaction import TransactionScan
-from phantomdb.query._ext.values.field_path import FieldPath
+from phantomdb.core._ext.codec import KeyCodec, RecordCodec
+from phantomdb.core._ext.storage.engine import Scan
+from phantomdb.core._ext.storage.transactions import TransactionScan
+from phantomdb.query._ext.values import FieldPath
 
 FROM_KEY: Final[int]
 FROM_RECORD: Final[int]

@@ -12,22 +12,16 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 
-from phantomdb.core._ext.support.platform cimport get_u64
-from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, RAISED, checked, fail
-from phantomdb.core._ext.support.status import keep_raised
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionScan
-from ...values.field_path cimport FIELD_OTHER, FieldPath, PathReader, path_find
-from ...values.field_path import FieldMismatch
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec, key_read
-from phantomdb.core._ext.codec.record cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, Record, RecordCodec, record_get,
-                                               record_open, value_append)
-from phantomdb.core._ext.codec.scalars cimport (Buffer, VALUE_ANY, VALUE_BYTES, VALUE_INT, VALUE_JSON, buffer_free,
-                                                buffer_init, int_put)
-from .column cimport (ArrowArray, ArrowSchema, Batch, ColumnType, batch_bytes, batch_new, batch_release, batch_trim,
-                      column_null, column_type, export_batch, export_schema, live_batches)
-from ..large_values cimport TAG_BYTES, LargeValues, has_tag, tag_field
-from ..row_identity cimport row_identity
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, RAISED, checked, fail, get_u64
+from phantomdb.core._ext.storage.engine cimport Row, Scan
+from phantomdb.core._ext.support import keep_raised
+from phantomdb.core._ext.storage.transactions cimport TransactionScan
+from phantomdb.query._ext.values cimport FIELD_OTHER, FieldPath, PathReader, path_find
+from phantomdb.query._ext.values import FieldMismatch
+from phantomdb.core._ext.codec cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, VALUE_ANY, VALUE_BYTES, VALUE_INT,
+                                        VALUE_JSON, Buffer, KeyCodec, Record, RecordCodec, buffer_free, buffer_init,
+                                        int_put, key_read, record_get, record_open, value_append)
+from phantomdb.query._ext.rows cimport TAG_BYTES, LargeValues, has_tag, row_identity, tag_field
 
 cdef enum ColumnSource:
     SOURCE_KEY = 0

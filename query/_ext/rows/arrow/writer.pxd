@@ -2,9 +2,8 @@
 cimport cython
 from libc.stdint cimport int64_t, uint8_t
 
-from phantomdb.core._ext.codec.record cimport ValueBytes
-from phantomdb.core._ext.codec.scalars cimport Buffer
-from ..row_format cimport RowValues
+from phantomdb.core._ext.codec cimport Buffer, ValueBytes
+from phantomdb.query._ext.rows cimport RowValues
 
 cdef struct Input:
     int form

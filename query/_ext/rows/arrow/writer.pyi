@@ -4,10 +4,8 @@ from collections.abc import Iterable, Sequence
 
 import pyarrow as pa
 
-from phantomdb.query._ext.rows.packed_pairs import PackedPairs
-from phantomdb.query._ext.rows.row_format import ColumnIndex, RowFormat
-from phantomdb.query._ext.rows.writing.row_writer import RowWriter
-from phantomdb.query._ext.rows.writing.write_rules import Operation
+from phantomdb.query._ext.rows import ColumnIndex, PackedPairs, RowFormat
+from phantomdb.query._ext.rows.writing import Operation, RowWriter
 
 def value_bytes(kind: int, values: list[object]) -> list[bytes | None]:
     """Values of one kind as a record holds them; None stays None."""

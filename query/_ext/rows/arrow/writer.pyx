@@ -14,20 +14,14 @@ from libc.stdint cimport int16_t, int32_t, int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.support.platform cimport get_u64
-from phantomdb.core._ext.support.status cimport INVALID, NO_OFFSET, checked, fail, raise_status
-from phantomdb.core._ext.codec.record cimport value_append, value_to_python
-from phantomdb.core._ext.codec.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_POSITIVE, DECIMAL_SCALE_BIAS, Number,
-                                                UUID_BYTES, UUID_TEXT_BYTES, VALUE_ARRAY, VALUE_DATE, VALUE_DECIMAL,
-                                                VALUE_INT, VALUE_TIMESTAMPTZ, VALUE_UUID, buffer_append, buffer_byte,
-                                                buffer_free, buffer_init, buffer_reserve, float_append, int_append,
-                                                int_get, moment_get, number_append, number_get)
-from .column cimport ArrowArray, ArrowSchema
-from ..packed_pairs cimport PackedPairs
-from ..row_format cimport ColumnIndex, RowFormat, RowValues, row_values_free, row_values_init
-from ..writing.row_writer cimport NO_ARBITER, RowWriter, Work
-from ..writing.write_rules cimport Operation
+from phantomdb.core._ext.codec cimport (DECIMAL_NEGATIVE, DECIMAL_POSITIVE, DECIMAL_SCALE_BIAS, PREFIX_BYTES,
+                                        UUID_BYTES, UUID_TEXT_BYTES, VALUE_ARRAY, VALUE_DATE, VALUE_DECIMAL, VALUE_INT,
+                                        VALUE_TIMESTAMPTZ, VALUE_UUID, Buffer, Number, buffer_append, buffer_byte,
+                                        buffer_free, buffer_init, buffer_reserve, float_append, int_append, int_get,
+                                        moment_get, number_append, number_get, value_append, value_to_python)
+from phantomdb.core._ext.support cimport INVALID, NO_OFFSET, checked, fail, get_u64, raise_status
+from phantomdb.query._ext.rows cimport ColumnIndex, PackedPairs, RowFormat, RowValues, row_values_free, row_values_init
+from phantomdb.query._ext.rows.writing cimport NO_ARBITER, Operation, RowWriter, Work
 
 from phantomdb.core.errors import CorruptionError
 from phantomdb.query.errors import DatetimeOutOfRange

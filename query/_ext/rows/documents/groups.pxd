@@ -2,9 +2,9 @@
 from libc.stdint cimport int64_t
 from libc.stddef cimport size_t
 
-from ..spilling.holding cimport Holding
-from ...values.field_path cimport FieldPath
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.query._ext.rows.spilling cimport Holding
+from phantomdb.query._ext.values cimport FieldPath
+from phantomdb.core._ext.codec cimport Buffer
 
 cdef struct GroupState:              # what one accumulator has gathered
     int64_t whole

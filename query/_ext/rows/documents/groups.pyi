@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from phantomdb.query._ext.rows.spilling.holding import Holding
+from phantomdb.query._ext.rows.spilling import Holding
 
 class Grouping(Holding):
     """Documents in groups by the value at a path, with sums of the numbers at other paths; None adds 1."""

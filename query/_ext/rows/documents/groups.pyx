@@ -10,13 +10,12 @@ from libc.stdint cimport int64_t, uint8_t
 from libc.stddef cimport size_t
 from libc.string cimport memset
 
-from phantomdb.core._ext.support.status cimport checked, raise_status
-from ...values.field_path cimport FIELD_OTHER, FieldPath, READING_EXACT, path_find
-from phantomdb.core._ext.codec.record cimport FIELD_NULL, FIELD_VALUE
-from phantomdb.core._ext.codec.scalars cimport (VALUE_ANY, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, buffer_free,
-                                                buffer_init, buffer_reserve, float_get, int_get, is_scalar)
+from phantomdb.core._ext.support cimport checked, raise_status
+from phantomdb.query._ext.values cimport FIELD_OTHER, READING_EXACT, FieldPath, path_find
+from phantomdb.core._ext.codec cimport (FIELD_NULL, FIELD_VALUE, VALUE_ANY, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT,
+                                        buffer_free, buffer_init, buffer_reserve, float_get, int_get, is_scalar)
 
-from phantomdb.core._ext.codec import document as _document
+from phantomdb.core._ext import codec as _document
 
 cdef object document_encode = _document.encode
 cdef size_t GROUP_BYTES = 200        # in Python's objects, beside the key's bytes

@@ -2,10 +2,8 @@
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from ...values.field_path cimport PathReader
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec, KeyColumn
-from phantomdb.core._ext.codec.scalars cimport Buffer
-from .matcher cimport Matcher, Subject
+from phantomdb.query._ext.values cimport PathReader
+from phantomdb.core._ext.codec cimport Buffer, KeyCodec, KeyColumn
 
 cdef struct Entries:
     Buffer bytes                     # whole keys, back to back

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Self
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
+from phantomdb.core._ext.codec import KeyCodec
 from phantomdb.query._ext.rows.documents.matcher import Matcher
 
 class DocumentIndex:

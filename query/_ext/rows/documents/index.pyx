@@ -16,16 +16,13 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, fail
-from phantomdb.core._ext.codec.document cimport Container, container_find, container_open, container_piece
-from ...values.field_path cimport FieldPath, PathReader
-from phantomdb.core._ext.codec.key_tuple cimport (KEY_NULL_FIRST, KeyCodec, KeyColumn, key_append, key_append_null,
-                                                  key_read)
-from phantomdb.core._ext.codec.record cimport FIELD_VALUE, record_field
-from phantomdb.core._ext.codec.scalars cimport (Buffer, VALUE_ANY, VALUE_ARRAY, VALUE_JSON, VALUE_NULL, buffer_append,
-                                                buffer_byte, buffer_free, buffer_init, is_scalar)
-from .matcher cimport Matcher, Subject, matcher_checked, matcher_test
-from ..row_reader cimport ROWS_PREFIX
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, fail
+from phantomdb.core._ext.codec cimport (FIELD_VALUE, KEY_NULL_FIRST, VALUE_ANY, VALUE_ARRAY, VALUE_JSON, VALUE_NULL,
+                                        Buffer, Container, KeyCodec, KeyColumn, buffer_append, buffer_byte, buffer_free,
+                                        buffer_init, container_find, container_open, container_piece, is_scalar,
+                                        key_append, key_append_null, key_read, record_field)
+from phantomdb.query._ext.values cimport FieldPath, PathReader
+from phantomdb.query._ext.rows cimport ROWS_PREFIX
 
 cdef enum:
     STACK_BYTES = 256

@@ -21,16 +21,13 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.codec.keys cimport Input, input_close, input_open
-from phantomdb.core._ext.support.platform cimport coarse_unix_ms
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
-from phantomdb.core._ext.codec.document cimport (Container, MAX_DOCUMENT_DEPTH, container_find, container_open,
-                                                 container_piece, document_to_bson)
-from ...values.document_order cimport document_class, document_compare
-from phantomdb.core._ext.codec.scalars cimport (Buffer, DECIMAL_NAN, DECIMAL_NEGATIVE, Number, VALUE_ARRAY,
-                                                VALUE_BINARY, VALUE_BYTES, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT,
-                                                VALUE_JSON, VALUE_NULL, VALUE_TEXT, VALUE_UUID, buffer_free,
-                                                buffer_init, float_get, int_get, is_scalar, number_get)
+from phantomdb.core._ext.codec cimport (DECIMAL_NAN, DECIMAL_NEGATIVE, MAX_DOCUMENT_DEPTH, VALUE_ARRAY, VALUE_BINARY,
+                                        VALUE_BYTES, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_JSON, VALUE_NULL,
+                                        VALUE_TEXT, VALUE_UUID, Buffer, Container, Input, Number, buffer_free,
+                                        buffer_init, container_find, container_open, container_piece, document_to_bson,
+                                        float_get, input_close, input_open, int_get, is_scalar, number_get)
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, coarse_unix_ms, fail, raise_status
+from phantomdb.query._ext.values cimport document_class, document_compare
 
 cdef extern from "Python.h":
     object PyUnicode_DecodeUTF8(const char *p, Py_ssize_t size, const char *errors)

@@ -2,11 +2,8 @@
 from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.storage.engine.scan cimport Scan
-from phantomdb.core._ext.codec.key_tuple cimport KeyColumn
-from phantomdb.core._ext.codec.scalars cimport Buffer
-from .index cimport DocumentIndex, Entries
+from phantomdb.core._ext.storage.engine cimport Engine, Scan
+from phantomdb.core._ext.codec cimport Buffer, KeyColumn
 
 cdef enum Form:                      # what a read returns for a document
     FORM_COUNT = 0                   # nothing: how many there are

@@ -3,9 +3,9 @@
 from collections.abc import Iterable
 from typing import Any, Final, Self
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.core._ext.storage.engine import Engine
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.query._ext.rows.documents.index import DocumentIndex
 
 STALE: Final[object]

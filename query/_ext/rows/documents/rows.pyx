@@ -15,21 +15,17 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free
 
-from ..row_reader import STALE
-from phantomdb.core._ext.storage.sstable.block cimport KIND_PUT
-from phantomdb.core._ext.storage.engine.engine cimport Engine
-from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
-from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.codec.document cimport document_append_bson, document_to_bson, document_to_fields
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec, key_append, key_read
-from phantomdb.core._ext.codec.scalars cimport Buffer, VALUE_ANY, buffer_append, buffer_free, buffer_init
-from .index cimport DocumentIndex, Entries, entries_count, entries_free, entries_init, entry_at, fields_of, identify
-from .matcher cimport Subject, matcher_checked
-from ..row_reader cimport ROWS_PREFIX, ROW_STACK_BYTES, _RowKeys, _Rows, is_current, read_committed, read_own
-from ..writes cimport WrittenKeys, add, is_taken
+from phantomdb.query._ext.rows import STALE
+from phantomdb.core._ext.storage.sstable cimport KIND_PUT
+from phantomdb.core._ext.storage.engine cimport Engine, Row, Scan
+from phantomdb.core._ext.storage cimport key_hash
+from phantomdb.core._ext.codec cimport (MAX_KEY_BYTES, PREFIX_BYTES, VALUE_ANY, Buffer, KeyCodec, buffer_append,
+                                        buffer_free, buffer_init, document_append_bson, document_to_bson,
+                                        document_to_fields, key_append, key_read)
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, checked, fail
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.query._ext.rows cimport (ROWS_PREFIX, ROW_STACK_BYTES, WrittenKeys, _RowKeys, _Rows, add, is_current,
+                                        is_taken, read_committed, read_own)
 
 COUNT = FORM_COUNT
 DOCUMENTS = FORM_DOCUMENTS

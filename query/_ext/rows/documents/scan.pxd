@@ -2,12 +2,9 @@
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec
-from .groups cimport Grouping
-from .rows cimport DocumentRows
-from .matcher cimport Matcher
-from ..row_reader cimport _RowKeys, _Rows
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.codec cimport KeyCodec
+from phantomdb.query._ext.rows cimport _RowKeys, _Rows
 
 cdef class DocumentScan:
     cdef DocumentRows table

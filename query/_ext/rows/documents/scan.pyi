@@ -3,8 +3,8 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Self
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.query._ext.rows.documents.groups import Grouping
 from phantomdb.query._ext.rows.documents.matcher import Matcher
 from phantomdb.query._ext.rows.documents.rows import DocumentRows

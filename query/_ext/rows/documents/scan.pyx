@@ -4,18 +4,12 @@ from cpython.exc cimport PyErr_CheckSignals
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.engine.scan cimport Row, Scan
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_count
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_free, buffer_init
-from .groups cimport Grouping
-from .index cimport fields_of, identify
-from .rows cimport FORM_COUNT, FORM_DOCUMENTS, FORM_GROUPED, FORM_ROWS, DocumentRows
-from .matcher cimport Matcher, Subject, matcher_checked, matcher_test
-from ..row_reader cimport ROW_STACK_BYTES, _RowKeys, _Rows, read_own
+from phantomdb.core._ext.codec cimport PREFIX_BYTES, Buffer, KeyCodec, buffer_free, buffer_init
+from phantomdb.core._ext.storage.engine cimport Row, Scan
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, checked, fail
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.storage.concurrency cimport write_set_count
+from phantomdb.query._ext.rows cimport ROW_STACK_BYTES, _RowKeys, _Rows, read_own
 
 cdef enum:
     MOST_BYTES = 1 << 20             # of encoded documents in one call; a single one may be larger

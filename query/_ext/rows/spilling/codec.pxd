@@ -1,7 +1,7 @@
 # Values as bytes for the files of one collection; see codec.pyx.
 cimport cython
 
-from phantomdb.core._ext.codec.scalars cimport Buffer
+from phantomdb.core._ext.codec cimport Buffer
 
 @cython.final
 cdef class SpillCodec:

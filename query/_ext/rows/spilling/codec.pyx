@@ -19,9 +19,9 @@ from datetime import date, datetime, time
 from decimal import Decimal
 from functools import partial
 
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.codec.scalars cimport buffer_append, buffer_free, buffer_init
-from phantomdb.core._ext.codec import document
+from phantomdb.core._ext.support cimport checked
+from phantomdb.core._ext.codec cimport buffer_append, buffer_free, buffer_init
+from phantomdb.core._ext import codec as document
 
 cdef extern from "Python.h":
     Py_ssize_t PyUnicode_GET_LENGTH(object text) noexcept

@@ -14,7 +14,7 @@ from posix.unistd cimport close, pread, pwrite
 
 from importlib import import_module
 
-from phantomdb.core._ext.codec.numeric import Numeric
+from phantomdb.core._ext.codec import Numeric
 
 cdef enum:
     WRITTEN_BYTES = 64 << 10         # at a time

@@ -2,8 +2,6 @@
 cimport cython
 from libc.stdint cimport int64_t, uint32_t
 
-from .codec cimport SpillCodec
-from .holding cimport Holding, SpillFile
 
 cdef struct Slot:
     uint32_t hash

@@ -13,9 +13,6 @@ from libc.stdint cimport UINT32_MAX, int64_t, uint32_t, uint64_t
 from libc.errno cimport EFBIG
 from itertools import chain
 
-from .codec cimport SpillCodec
-from .holding cimport Holding, SpillFile, size_of
-
 cdef enum:
     FIRST_COUNT = 1024               # of slots and of entries; a power of two
     KEY_BYTES = 96                   # in a dictionary that has just grown

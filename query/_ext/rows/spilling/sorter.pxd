@@ -1,8 +1,6 @@
 # A sort that spills; see sorter.pyx.
 cimport cython
 
-from .holding cimport Holding
-from .spool cimport Spool
 
 @cython.final
 cdef class Sorter(Holding):

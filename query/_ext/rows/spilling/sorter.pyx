@@ -7,9 +7,6 @@ cimport cython
 
 from heapq import heapify, heappop, heapreplace
 
-from .holding cimport Holding, size_of
-from .spool cimport Spool, new_spool
-
 cdef enum:
     MERGED_RUNS = 64                 # at a time
     ROW_BYTES = 64                   # in the lists of the sort

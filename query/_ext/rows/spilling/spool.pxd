@@ -1,8 +1,6 @@
 # A list of rows that spills; see spool.pyx.
 cimport cython
 
-from .codec cimport SpillCodec
-from .holding cimport Holding, SpillFile
 
 @cython.final
 cdef class Spool(Holding):

@@ -8,9 +8,6 @@ cimport cython
 from array import array
 from bisect import bisect_right
 
-from .codec cimport SpillCodec
-from .holding cimport Holding, SpillFile, batch_bytes, size_of
-
 cdef enum:
     CACHED_BATCHES = 32              # enough for the path of a binary search
     CACHED_BYTES = 1 << 20           # of the file

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any, Self
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.query.tables.rules import TableRules
 
 class DocumentWriter:

@@ -10,17 +10,13 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.support.platform cimport get_u64
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.codec.document cimport (Container, MAX_DOCUMENT_DEPTH, container_open, container_piece,
-                                                 document_append, document_append_bson, document_append_fields,
-                                                 document_to_python)
-from phantomdb.core._ext.codec.scalars cimport (Buffer, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_JSON,
-                                                VALUE_TIMESTAMP, VALUE_TIMESTAMPTZ, fits_32, int_get, is_scalar)
-from ..documents.index cimport first_id
-from .keys_ahead cimport add_checked_keys, is_sharded
-from .row_writer cimport NO_ARBITER, RowWriter, Work
-from .write_rules cimport Operation, RowRules
+from phantomdb.core._ext.support cimport get_u64
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.codec cimport (MAX_DOCUMENT_DEPTH, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_JSON,
+                                        VALUE_TIMESTAMP, VALUE_TIMESTAMPTZ, Buffer, Container, container_open,
+                                        container_piece, document_append, document_append_bson, document_append_fields,
+                                        document_to_python, fits_32, int_get, is_scalar)
+from phantomdb.query._ext.rows.documents cimport first_id
 
 cdef enum:
     ID = 0                           # positions in a row

@@ -2,9 +2,9 @@
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.codec.scalars cimport Buffer
-from ..writes cimport WrittenKeys
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.codec cimport Buffer
+from phantomdb.query._ext.rows cimport WrittenKeys
 
 cdef class FreeKeys:                 # of the rows that one call adds to a table
     cdef Buffer last                 # whole key of the row before; empty: there is none

@@ -10,18 +10,14 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.cursors.cursor cimport compare_keys
-from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.concurrency.read_set cimport read_set_begin_range, read_set_extend_range
-from phantomdb.core._ext.storage.engine.routed cimport routes_key, routing_of
-from phantomdb.core._ext.storage.engine.scan cimport Scan, open_scan
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_ends_before
-from phantomdb.core._ext.codec.scalars cimport buffer_append, buffer_byte, buffer_free, buffer_init
-from ..row_reader cimport ROWS_PREFIX, remember
-from ..writes cimport WrittenKeys, is_taken
+from phantomdb.core._ext.storage.cursors cimport compare_keys
+from phantomdb.core._ext.storage cimport key_hash
+from phantomdb.core._ext.codec cimport PREFIX_BYTES, buffer_append, buffer_byte, buffer_free, buffer_init
+from phantomdb.core._ext.storage.concurrency cimport read_set_begin_range, read_set_extend_range, write_set_ends_before
+from phantomdb.core._ext.storage.engine cimport Scan, open_scan, routes_key, routing_of
+from phantomdb.core._ext.support cimport checked
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.query._ext.rows cimport ROWS_PREFIX, WrittenKeys, is_taken, remember
 
 cdef enum:
     TABLE_BYTES = 5                  # of a key: prefix and id

@@ -1,6 +1,4 @@
 # The keys that the row writer will look up in groups, fetched for many rows at once.
-from .row_writer cimport RowWriter, Work
-from .write_rules cimport Operation
 
 # Whether the writer's table is sharded.
 cdef bint is_sharded(RowWriter writer) except -1

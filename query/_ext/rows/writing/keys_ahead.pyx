@@ -10,11 +10,10 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from phantomdb.core._ext.storage.engine.routed cimport routes_key, routing_of
-from phantomdb.core._ext.codec.record cimport ValueBytes
-from ..documents.index cimport entries_count, entry_at
-from ..row_format cimport differ
-from .write_rules cimport IndexRule, ReferenceRule
+from phantomdb.core._ext.storage.engine cimport routes_key, routing_of
+from phantomdb.core._ext.codec cimport ValueBytes
+from phantomdb.query._ext.rows.documents cimport entries_count, entry_at
+from phantomdb.query._ext.rows cimport differ
 
 BATCH_ROWS = 2048
 

@@ -1,10 +1,9 @@
 # The writer's side of large values. `key` is the internal key of a row, and `stored` what the store has there.
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.codec.scalars cimport Buffer
-from ..row_format cimport RowValues
-from .write_rules cimport RowRules
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.codec cimport Buffer
+from phantomdb.query._ext.rows cimport RowValues
 
 cdef enum:
     LARGE_BYTES = 8192               # a value is large if it has more

@@ -7,19 +7,13 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.codec.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
-from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_PUT
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.codec.record cimport FIELD_VALUE, Record, ValueBytes, record_get, record_open
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_reserve
-from ..row_format cimport RowFormat, RowValues
-from ..row_reader cimport ROWS_PREFIX
-from .write_order cimport mark_delete, mark_write
-from .write_rules cimport RowRules
-from ..writes cimport add
-from ..large_values cimport (TAG_BYTES, UNREAD, LargeValues, UnreadValue, has_tag, tag_field, tag_of, tags_size,
-                             value_key, with_fields)
+from phantomdb.core._ext.codec cimport (FIELD_VALUE, MAX_KEY_BYTES, PREFIX_BYTES, Buffer, Record, ValueBytes,
+                                        buffer_append, buffer_reserve, record_get, record_open)
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_PUT
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, checked, fail
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.query._ext.rows cimport (ROWS_PREFIX, TAG_BYTES, UNREAD, LargeValues, RowFormat, RowValues, UnreadValue,
+                                        add, has_tag, tag_field, tag_of, tags_size, value_key, with_fields)
 
 cdef enum:
     FIELD_BYTES = 2                  # by which the key of a value is longer than that of its row

@@ -3,15 +3,14 @@ columns, but a delete or FOR UPDATE conflicts with it (storage/transactions/inte
 from libc.stddef cimport size_t
 from libc.stdint cimport uint64_t
 
-from phantomdb.core._ext.storage.cursors.cursor cimport VersionRef
-from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE
-from phantomdb.core._ext.support.status cimport raise_status
-from phantomdb.core._ext.storage.concurrency.read_set cimport READ_EXISTS, READ_VALUE, read_set_flag_key
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_get
-from ..row_reader cimport read_committed
+from phantomdb.core._ext.storage.cursors cimport VersionRef
+from phantomdb.core._ext.storage cimport key_hash, prefix_of_hash
+from phantomdb.core._ext.codec cimport PREFIX_BYTES
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE
+from phantomdb.core._ext.support cimport raise_status
+from phantomdb.core._ext.storage.concurrency cimport READ_EXISTS, READ_VALUE, read_set_flag_key, write_set_get
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.query._ext.rows cimport read_committed
 
 
 cdef bint has_parent(TransactionCore core, const char *key, size_t key_size) except -1:

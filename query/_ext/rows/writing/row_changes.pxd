@@ -1,9 +1,7 @@
 # The rows of one INSERT, UPDATE or DELETE; see row_changes.pyx.
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from ..row_format cimport RowValues
-from .row_writer cimport RowWriter, Work
-from ..spilling.spool cimport Spool
-from .write_rules cimport Operation
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.query._ext.rows cimport RowValues
+from phantomdb.query._ext.rows.spilling cimport Spool
 
 cdef class RowChange:
     cdef readonly Operation operation

@@ -18,30 +18,18 @@ from libc.string cimport memcpy
 
 from functools import partial
 
-from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_PUT
-from phantomdb.core._ext.storage.cursors.cursor cimport VersionRef
-from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.support.status cimport checked, raise_status
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, is_pessimistic
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_get, write_set_mark
-from phantomdb.core._ext.codec.record cimport FIELD_VALUE, Record, record_get, record_open, value_append
-from phantomdb.core._ext.codec.scalars cimport (VALUE_BYTES, VALUE_TEXT, VALUE_UUID, Buffer, buffer_append, buffer_free,
-                                                buffer_init)
-from .keys_ahead cimport with_keys_ahead
-from ..large_values cimport has_tag
-from .large_values cimport LARGE_BYTES
-from ...values.row_expressions cimport RowExpression
-from ..row_format cimport RowFormat, RowValues, position_array
-from ..sorted_entries cimport delete_sorted
-from .row_writer cimport ANY_ARBITER, NO_ARBITER, RowWriter, Unfinished, Work
-from ..spilling.holding cimport Holding, size_of
-from ..spilling.keyed cimport KeyCounts
-from ..spilling.spool cimport Spool, new_spool
-from .statement_end cimport finish
-from .write_order cimport mark_write
-from .write_rules cimport IndexRule, Operation
-from ..writes cimport add
-from phantomdb.core._ext.support.work_limit import journal
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_PUT
+from phantomdb.core._ext.storage.cursors cimport VersionRef
+from phantomdb.core._ext.storage cimport key_hash
+from phantomdb.core._ext.support cimport checked, raise_status
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, is_pessimistic
+from phantomdb.core._ext.storage.concurrency cimport write_set_get, write_set_mark
+from phantomdb.core._ext.codec cimport (FIELD_VALUE, VALUE_BYTES, VALUE_TEXT, VALUE_UUID, Buffer, Record, buffer_append,
+                                        buffer_free, buffer_init, record_get, record_open, value_append)
+from phantomdb.query._ext.rows cimport RowFormat, RowValues, add, delete_sorted, has_tag, position_array
+from phantomdb.query._ext.values cimport RowExpression
+from phantomdb.query._ext.rows.spilling cimport Holding, KeyCounts, Spool, new_spool, size_of
+from phantomdb.core._ext.support import journal
 
 cdef enum:
     MIN_SORTED_DELETES = 100

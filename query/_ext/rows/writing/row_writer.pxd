@@ -2,14 +2,11 @@
 from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.codec.scalars cimport Buffer
-from ..documents.index cimport Entries
-from .free_keys cimport FreeKeys
-from ..row_format cimport RowFormat, RowValues
-from ..spilling.spool cimport Spool
-from .write_rules cimport IndexRule, Operation, ReferenceRule, RowRules
-from ..writes cimport WrittenKeys
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.codec cimport Buffer
+from phantomdb.query._ext.rows.documents cimport Entries
+from phantomdb.query._ext.rows cimport RowFormat, RowValues, WrittenKeys
+from phantomdb.query._ext.rows.spilling cimport Spool
 
 cdef enum:
     WORK_STACK_BYTES = 1024

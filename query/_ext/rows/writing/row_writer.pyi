@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Any
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.query._ext.rows.writing.write_rules import IndexRule, Operation
 from phantomdb.query.catalog.sequences import SequenceStore
 from phantomdb.query.indexes.keys import Row

@@ -22,25 +22,18 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free
 from libc.string cimport memcmp, memcpy
 
-from phantomdb.core._ext.support.giving_up import GiveUp
-from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE, KIND_PUT
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, is_pessimistic
-from phantomdb.core._ext.storage.concurrency.write_set cimport write_set_count, write_set_mark
-from phantomdb.core._ext.codec.record cimport ValueBytes, row_values, value_append
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, int_get
-from ..documents.index cimport Entries, entries_count, entries_free, entries_init, entry_at
-from .free_keys cimport FreeKeys
-from ..large_values cimport has_tag
-from .large_values cimport drop_row, put_row, read_tagged
-from .parents cimport has_parent
-from ...values.row_expressions cimport RowExpression
-from ..row_format cimport RowValues, differ, row_values_free, row_values_init
-from ..row_reader cimport ROWS_PREFIX, items_of, read_own
-from ..spilling.spool cimport new_spool
-from .write_rules cimport ColumnRule, IndexRule, Operation, ReferenceRule, RowRules
-from ..writes cimport add, is_taken
+from phantomdb.core._ext.support import GiveUp
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE, KIND_PUT
+from phantomdb.core._ext.codec cimport (PREFIX_BYTES, Buffer, ValueBytes, buffer_append, buffer_byte, buffer_free,
+                                        buffer_init, int_get, row_values, value_append)
+from phantomdb.core._ext.support cimport checked
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, is_pessimistic
+from phantomdb.core._ext.storage.concurrency cimport write_set_count, write_set_mark
+from phantomdb.query._ext.rows.documents cimport Entries, entries_count, entries_free, entries_init, entry_at
+from phantomdb.query._ext.rows cimport (ROWS_PREFIX, RowValues, add, differ, has_tag, is_taken, items_of, read_own,
+                                        row_values_free, row_values_init)
+from phantomdb.query._ext.values cimport RowExpression
+from phantomdb.query._ext.rows.spilling cimport new_spool
 
 cdef extern from "Python.h":
     Py_ssize_t PyUnicode_GET_LENGTH(object text) noexcept

@@ -1,4 +1,3 @@
 # What the row writer leaves for the end of a statement.
-from .row_writer cimport RowWriter
 
 cpdef int finish(RowWriter writer) except -1

@@ -16,11 +16,7 @@ from contextlib import nullcontext
 from functools import partial
 from itertools import islice
 
-from .keys_ahead cimport is_sharded
-from .row_writer cimport RowWriter, Unfinished, Work
-from ..spilling.keyed cimport KeyedSpool
-from ..spilling.spool cimport Spool, new_spool
-from .write_rules cimport Operation, ReferenceRule, RowRules
+from phantomdb.query._ext.rows.spilling cimport KeyedSpool, Spool, new_spool
 
 cdef object NO_SESSION = nullcontext()
 cdef object NEW_SPOOL = partial(Spool, "constraints")

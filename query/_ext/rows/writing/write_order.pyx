@@ -14,19 +14,14 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.cursors.cursor cimport VersionRef
-from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.shards cimport TABLES_PREFIX, id_of
-from phantomdb.core._ext.storage.sstable.block cimport KIND_DELETE
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.storage.concurrency.write_set cimport (WriteSet, write_set_ends_before, write_set_get,
-                                                                write_set_mark)
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
-from ..large_values cimport LargeValues
-from .write_rules cimport RowRules
-from ..writes cimport add
+from phantomdb.core._ext.storage.cursors cimport VersionRef
+from phantomdb.core._ext.storage cimport TABLES_PREFIX, id_of, key_hash
+from phantomdb.core._ext.codec cimport PREFIX_BYTES, Buffer, buffer_append, buffer_free, buffer_init
+from phantomdb.core._ext.storage.sstable cimport KIND_DELETE
+from phantomdb.core._ext.support cimport checked
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.storage.concurrency cimport WriteSet, write_set_ends_before, write_set_get, write_set_mark
+from phantomdb.query._ext.rows cimport LargeValues, add
 
 cdef enum:
     APART = 0x80                     # in the first byte of an id: that of the table's large values, which has the marks

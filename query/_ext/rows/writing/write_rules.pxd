@@ -3,12 +3,11 @@ from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint32_t
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec
-from phantomdb.core._ext.codec.scalars cimport Buffer
-from ..documents.index cimport Entries
-from ...values.row_expressions cimport RowExpression
-from ..row_format cimport ColumnIndex, RowFormat, RowValues
+from phantomdb.core._ext.storage.transactions cimport TransactionCore
+from phantomdb.core._ext.codec cimport Buffer, KeyCodec
+from phantomdb.query._ext.rows.documents cimport Entries
+from phantomdb.query._ext.values cimport RowExpression
+from phantomdb.query._ext.rows cimport ColumnIndex, RowFormat, RowValues
 
 cdef struct ColumnRule:              # the values that a column accepts without a conversion
     PyObject *value_class            # exactly this class; NULL: no value but NULL

@@ -4,12 +4,12 @@ methods the writer calls."""
 from collections.abc import Callable, Iterable, Sequence
 from typing import Self
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.query._ext.rows.documents.index import DocumentIndex
-from phantomdb.query._ext.rows.row_format import ColumnIndex
-from phantomdb.query._ext.rows.spilling.keyed import KeyedSpool
-from phantomdb.query._ext.values.row_expressions import RowExpression
+from phantomdb.core._ext.codec import KeyCodec
+from phantomdb.core._ext.storage.transactions import TransactionCore
+from phantomdb.query._ext.rows import ColumnIndex
+from phantomdb.query._ext.rows.documents import DocumentIndex
+from phantomdb.query._ext.rows.spilling import KeyedSpool
+from phantomdb.query._ext.values import RowExpression
 from phantomdb.query.catalog.objects import Sequence as SequenceObject
 from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.tables.constraints import Departure, Reference

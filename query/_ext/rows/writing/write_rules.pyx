@@ -12,19 +12,15 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.codec.keys cimport PREFIX_BYTES
-from phantomdb.core._ext.storage.engine.scan cimport Row
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
-from phantomdb.core._ext.codec.key_tuple cimport KeyCodec
-from phantomdb.core._ext.codec.record cimport FIELD_MISSING, Record, ValueBytes, record_get, record_open
-from phantomdb.core._ext.codec.scalars cimport Buffer, VALUE_INT, buffer_append, buffer_byte, buffer_free, buffer_init
-from ..documents.index cimport DocumentIndex, Entries, gather_entries
-from ..large_values cimport has_tag
-from ..row_format cimport ColumnIndex, RowFormat, RowValues, position_array, row_values_free, row_values_init
-from ..row_reader cimport ROWS_PREFIX, _RowKeys, _Rows
-from ..spilling.keyed cimport KeyedSpool
-from ..spilling.spool cimport Spool, new_spool
+from phantomdb.core._ext.codec cimport (FIELD_MISSING, PREFIX_BYTES, VALUE_INT, Buffer, KeyCodec, Record, ValueBytes,
+                                        buffer_append, buffer_byte, buffer_free, buffer_init, record_get, record_open)
+from phantomdb.core._ext.storage.engine cimport Row
+from phantomdb.core._ext.support cimport checked
+from phantomdb.core._ext.storage.transactions cimport TransactionCore, TransactionKeySpace
+from phantomdb.query._ext.rows.documents cimport DocumentIndex, Entries, gather_entries
+from phantomdb.query._ext.rows cimport (ROWS_PREFIX, ColumnIndex, RowFormat, RowValues, _RowKeys, _Rows, has_tag,
+                                        position_array, row_values_free, row_values_init)
+from phantomdb.query._ext.rows.spilling cimport KeyedSpool, Spool, new_spool
 
 cdef enum:
     KEY_STACK_BYTES = 256

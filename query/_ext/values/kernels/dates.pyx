@@ -16,12 +16,11 @@ from libc.math cimport fabs, isinf, isnan, nearbyint, trunc
 from libc.stdint cimport int64_t
 from libc.stdlib cimport llabs
 
-from phantomdb.core._ext.support.status cimport checked
-from phantomdb.core._ext.codec.numeric cimport int128, narrow
-from phantomdb.core._ext.codec.objects cimport scalar_append
-from phantomdb.core._ext.codec.scalars cimport (Buffer, Civil, DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, VALUE_INTERVAL,
-                                                buffer_init, civil_from_days, days_from_civil, moment_text)
-from ..timestamps cimport in_zone, is_infinite, with_zone
+from phantomdb.core._ext.support cimport checked
+from phantomdb.core._ext.codec cimport (DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, VALUE_INTERVAL, Buffer, Civil,
+                                        buffer_init, civil_from_days, days_from_civil, int128, moment_text, narrow,
+                                        scalar_append)
+from phantomdb.query._ext.values cimport in_zone, is_infinite, with_zone
 
 import decimal
 
@@ -31,8 +30,8 @@ from phantomdb.query.values import DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ,
 from phantomdb.query.values.infinite import infinite
 from phantomdb.query.support.time_zones import zone_named
 
-from ...support.call_checks import statement as _statement
-from ..timestamps import write_timestamp
+from phantomdb.query._ext.support import statement as _statement
+from phantomdb.query._ext.values import write_timestamp
 
 import_datetime()
 

@@ -5,8 +5,8 @@ None that stands for null inside a document.
 """
 cimport cython
 
-from ...support.call_checks cimport after_call
-from phantomdb.core._ext.support.work_limit cimport admitted
+from phantomdb.query._ext.support cimport after_call
+from phantomdb.core._ext.support cimport admitted
 
 from contextvars import ContextVar
 from decimal import Decimal
@@ -18,7 +18,7 @@ from phantomdb.query.values import JSON_NULL, NUMERIC as _NUMERIC, JsonNull
 from phantomdb.query.values.json import write_json
 from phantomdb.query.values.order_bytes import json_bytes
 
-from ..numerics import cast_to_text, scale_of
+from phantomdb.query._ext.values import cast_to_text, scale_of
 
 cdef extern from "Python.h":
     int Py_EnterRecursiveCall(const char *where) except *        # which number says that it has raised is not defined

@@ -6,13 +6,13 @@ code, so the loops over letters look for a cancellation themselves.
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.unicode cimport PyUnicode_4BYTE_KIND, PyUnicode_FromKindAndData
 
-from ...support.call_checks cimport after_call
-from phantomdb.core._ext.support.work_limit cimport admitted, is_inline, require_thread
+from phantomdb.query._ext.support cimport after_call
+from phantomdb.core._ext.support cimport admitted, is_inline, require_thread
 
 from phantomdb.query.errors import InvalidParameterValue, NullValueNotAllowed, SubstringError
 from phantomdb.query.values.lengths import LENGTH_MAX as _LENGTH_MAX, limited
 
-from phantomdb.core._ext.support.work_limit import INLINE_LENGTH_MAX as _INLINE_LENGTH_MAX
+from phantomdb.core._ext.support import INLINE_LENGTH_MAX as _INLINE_LENGTH_MAX
 
 cdef extern from "Python.h":
     Py_ssize_t PyUnicode_Find(object text, object sought, Py_ssize_t start, Py_ssize_t end, int direction) except -2

@@ -14,7 +14,7 @@ from typing import Any, Protocol, cast
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from phantomdb.query._ext.values.row_expressions import EvaluationContext
+from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.errors import FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.query.executors.vector.functions import SHARING, asks_context, scale_variant
 from phantomdb.query.executors.vector.lowering.literals import literal, parameter_type_name, parameter_value

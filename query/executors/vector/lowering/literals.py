@@ -12,7 +12,7 @@ import datetime
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.query._ext.values.timestamps import is_infinite
+from phantomdb.query._ext.values import is_infinite
 from phantomdb.query.arrow.values import digits_of, exact_decimal, write_document, write_object_id
 from phantomdb.query.errors import NumericTooWide
 from phantomdb.query.functions.duckdb_casts import FREE_SCALE, duckdb_type

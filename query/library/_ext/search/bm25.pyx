@@ -12,9 +12,6 @@ from libc.math cimport INFINITY, log
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, realloc
 
-from .postings cimport compare_rows
-from .row_sets cimport Hit, Rows, TermVectors, seek
-
 cdef enum:
     FIRST_ROUND_ROWS = 16
     ROUND_GROWTH = 8

@@ -4,7 +4,7 @@ for one text of a row."""
 from collections.abc import Mapping
 from typing import final
 
-from phantomdb.query._ext.rows.pieces import EntryBatch
+from phantomdb.query._ext.rows import EntryBatch
 
 def add_vector(
     entries: dict[bytes, bytes],

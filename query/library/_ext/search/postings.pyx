@@ -14,12 +14,11 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memchr, memcmp, memcpy
 
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, checked, fail, raise_status
-from ..text_search.tsvector cimport (POSITION_MAX, WEIGHT_SHIFT, Entry, Vector, entry_at, length_of, open_vector,
-                                     position_at)
-from phantomdb.core._ext.codec.key_values cimport put_guarded_text
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_byte, buffer_free, buffer_init
-from ...._ext.rows.pieces cimport EntryBatch, batch_key, batch_value
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, checked, fail, raise_status
+from phantomdb.query.library._ext.text_search cimport (POSITION_MAX, WEIGHT_SHIFT, Entry, Vector, entry_at, length_of,
+                                                       open_vector, position_at)
+from phantomdb.core._ext.codec cimport Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, put_guarded_text
+from phantomdb.query._ext.rows cimport EntryBatch, batch_key, batch_value
 
 cdef enum:
     STACK_BYTES = 256

@@ -1,8 +1,7 @@
 # Sets of rows that a search of texts has found.
 from libc.stddef cimport size_t
 
-from ..text_search.tsvector cimport Entry
-from .postings cimport Posting, compare_rows
+from phantomdb.query.library._ext.text_search cimport Entry
 
 ctypedef const Posting *Hit
 

@@ -10,8 +10,7 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memcpy, memset
 
-from ..text_search.tsvector cimport POSITION_MAX, WEIGHT_SHIFT, Entry, vector_of
-from .postings cimport Posting, Postings, compare_rows, new_postings
+from phantomdb.query.library._ext.text_search cimport POSITION_MAX, WEIGHT_SHIFT, Entry, vector_of
 
 
 cdef void *allocated(size_t size) except NULL:

@@ -8,10 +8,8 @@ from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from libc.stddef cimport size_t
 from libc.string cimport memset
 
-from ..text_search.tsquery cimport NOT, OR, PHRASE, TERM, Item, Matcher, Places, Query, item_at, open_query
-from ..text_search.tsvector cimport POSITION_MAX, Entry, position_at
-from .postings cimport compare_rows
-from .row_sets cimport Hit, Rows, new_rows, seek
+from phantomdb.query.library._ext.text_search cimport (NOT, OR, PHRASE, POSITION_MAX, TERM, Entry, Item, Matcher,
+                                                       Places, Query, item_at, open_query, position_at)
 
 cdef enum:
     ALL_WEIGHTS = 15

@@ -1,5 +1,4 @@
 """The centres of a set, as searches need them."""
-from .vector_codes cimport Codec
 
 
 cdef class Centres:

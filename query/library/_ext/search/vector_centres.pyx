@@ -14,8 +14,6 @@ from libc.math cimport isnan, sqrt
 from libc.stdint cimport int32_t
 from libc.stdlib cimport qsort
 
-from .distances cimport best_kernels, kernels_t
-
 
 cdef struct RankedCentre:
     float gap

@@ -2,7 +2,7 @@
 
 from typing import Self, final
 
-from phantomdb.query._ext.rows.pieces import EntryBatch
+from phantomdb.query._ext.rows import EntryBatch
 
 @final
 class Codec:

@@ -13,10 +13,8 @@ from libc.math cimport INFINITY, fabsf, fmax, sqrt
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy, memset
 
-from phantomdb.core._ext.support.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
-from .distances cimport (ALONG, BLOCK_CODES, ERROR, PACKED_FACTORS, SCALE, SQUARE, STORED_FACTORS, best_kernels,
-                         kernels_t)
-from ...._ext.rows.pieces cimport EntryBatch, batch_key, batch_value
+from phantomdb.core._ext.support cimport CORRUPTION, NO_OFFSET, fail, raise_status
+from phantomdb.query._ext.rows cimport EntryBatch, batch_key, batch_value
 
 cdef enum:
     LEAST_BITS = 256                 # a shorter vector is filled with zeros: the error falls with the bits

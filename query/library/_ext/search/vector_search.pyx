@@ -15,11 +15,7 @@ from libc.math cimport INFINITY, fabsf, sqrt
 from libc.stdint cimport int32_t, uint8_t, uint32_t
 from libc.string cimport memset
 
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
-from .distances cimport (AHEAD_BYTES, BLOCK_CODES, TABLE_BYTES, best_kernels, finish_bounds, kernels_t, least_bound,
-                         prefetch_bytes, terms_t)
-from .vector_centres cimport Centres
-from .vector_codes cimport Codec, Piece
+from phantomdb.core._ext.codec cimport Buffer, buffer_append, buffer_free, buffer_init
 
 cdef float ROUNDING = 4e-6           # of the terms of a bound: it must not pass the value that the operator computes
 

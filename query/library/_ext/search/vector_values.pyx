@@ -14,8 +14,6 @@ from libc.math cimport fabs, fabsf, floor, isfinite, isinf, isnan, log10, rint, 
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcpy, memset, strspn
 
-from .distances cimport best_kernels, kernels_t, sum_kernel
-
 cdef enum:
     MOST = 16000
     NUMBER_CHARACTERS = 16          # -1.23456789e-38, and a comma

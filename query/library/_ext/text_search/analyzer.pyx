@@ -13,11 +13,7 @@ from cpython.unicode cimport PyUnicode_Substring
 from libc.stdint cimport uint8_t, uint64_t
 from libc.stdlib cimport qsort
 
-from phantomdb.core._ext.codec.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
-from .parser cimport (ASCII_COMPOUND, ASCII_PART, ASCII_WORD, BLANK, COMPOUND, ENTITY, NO_TOKEN, PART, PROTOCOL, TAG,
-                      WORD, Parser)
-from .tsvector cimport LEXEME_BYTES_MAX, POSITION_MAX, Entry, compare_lexemes, vector_of
-from .word_cache cimport CACHED_BYTES_MAX, WordCache
+from phantomdb.core._ext.codec cimport Buffer, buffer_append, buffer_free, buffer_init
 
 cdef enum:
     WORD_KINDS = (1 << ASCII_WORD | 1 << WORD | 1 << ASCII_COMPOUND | 1 << COMPOUND | 1 << ASCII_PART | 1 << PART)

@@ -12,9 +12,6 @@ from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from libc.math cimport exp, log, sqrt
 from libc.stdlib cimport abs, qsort
 
-from .tsquery cimport AND, PHRASE, TERM, Item, Query, WindowMatcher, grown, item_at, open_query
-from .tsvector cimport (POSITION_MAX, WEIGHT_SHIFT, Entry, Vector, compare_lexemes, entry_at, find, length_of,
-                        open_vector, position_at)
 
 # The bits of a normalization: what a rank is divided by.
 cdef enum:

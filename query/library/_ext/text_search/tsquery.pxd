@@ -2,8 +2,6 @@
 cimport cython
 from libc.stdint cimport uint8_t
 
-from .tsvector cimport Vector
-
 cdef enum:
     TERM = 0
     NOT = 1

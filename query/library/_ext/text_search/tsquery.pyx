@@ -16,8 +16,6 @@ from cpython.pyport cimport PY_SSIZE_T_MAX
 from libc.stdlib cimport qsort
 from libc.string cimport memmove
 
-from .tsvector cimport POSITION_MAX, WEIGHT_SHIFT, Entry, entry_at, find, open_vector, position_at, word_at
-
 cdef enum:
     ALL_WEIGHTS = 15
     IS_PREFIX = 16

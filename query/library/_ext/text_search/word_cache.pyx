@@ -11,8 +11,8 @@ from libc.stdint cimport uint64_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp
 
-from phantomdb.core._ext.storage.hashing cimport key_hash
-from phantomdb.core._ext.codec.scalars cimport buffer_append, buffer_byte, buffer_free, buffer_init, buffer_reserve
+from phantomdb.core._ext.storage cimport key_hash
+from phantomdb.core._ext.codec cimport buffer_append, buffer_byte, buffer_free, buffer_init, buffer_reserve
 
 cdef enum:
     FIRST_SLOTS = 1 << 10

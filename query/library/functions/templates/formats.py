@@ -17,7 +17,7 @@ from functools import lru_cache
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.query._ext.values.numerics import DIGITS_BEFORE_POINT_MAX, cast_to_text, round_half_away
+from phantomdb.query._ext.values import DIGITS_BEFORE_POINT_MAX, cast_to_text, round_half_away
 from phantomdb.query.errors import (
     FeatureNotSupported,
     InvalidTextRepresentation,

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from functools import lru_cache, partial
 
-from phantomdb.query._ext.values.kernels.dates import compile_template, to_char
+from phantomdb.query._ext.values.kernels import compile_template, to_char
 from phantomdb.query.library.functions.templates.format_patterns import Part, parse
 
 _UPPER = (

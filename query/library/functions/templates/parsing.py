@@ -17,7 +17,7 @@ from datetime import UTC, date, datetime, timedelta
 from msgspec import Struct, field
 
 from phantomdb.query import context
-from phantomdb.query._ext.values.kernels.dates import DAYS, MONTHS, ROMAN_MONTHS, in_utc
+from phantomdb.query._ext.values.kernels import DAYS, MONTHS, ROMAN_MONTHS, in_utc
 from phantomdb.query.errors import DatetimeOutOfRange, FeatureNotSupported, InvalidDatetime
 from phantomdb.query.functions.datetimes.fields import JULIAN_DAY_OF_ORDINAL_0
 from phantomdb.query.library.functions.templates.format_patterns import Part

@@ -15,7 +15,7 @@ from functools import lru_cache
 from operator import call
 from typing import Any
 
-from phantomdb.query._ext.values.kernels.dates import MONTHS
+from phantomdb.query._ext.values.kernels import MONTHS
 from phantomdb.query.library.functions.templates.formatting import parts_of
 
 _FIELDS = ("year", "month", "day", "hour", "minute", "second", "microsecond")  # as datetime() takes them

@@ -27,7 +27,7 @@ from phantomdb.query.indexes.operator_classes import OperatorClass, register_ope
 from phantomdb.query.indexes.registry import register_index_method
 from phantomdb.query.indexes.scoring import SCORE, STRUCTURE
 from phantomdb.query.indexes.terms import Sources, is_fixed, is_stored
-from phantomdb.query.library._ext.search.postings import add_vector, may_lack_positions
+from phantomdb.query.library._ext.search import add_vector, may_lack_positions
 from phantomdb.query.library.indexes.text.method import VECTORS, LexemeMethod
 from phantomdb.query.library.indexes.text.search import K1, B, Field, ranked, union
 from phantomdb.query.library.text_search import configurations
@@ -38,9 +38,8 @@ from phantomdb.query.plans.builder import Builder
 from phantomdb.query.values import BIGINT, Type, Value
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
-    from phantomdb.query.library._ext.search.bm25 import ScoredTerm
-    from phantomdb.query.library._ext.search.row_sets import Rows
+    from phantomdb.query._ext.rows import EntryReader
+    from phantomdb.query.library._ext.search import Rows, ScoredTerm
 
 LISTED_SHARE = 0.03  # of the rows, assumed to be in the lists of a search
 POSTING_COST = 0.05  # of scoring one of them, in rows read in key order

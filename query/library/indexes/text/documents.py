@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from msgspec import DecodeError, Meta, Struct, json, msgpack
 
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
+from phantomdb.core._ext.codec import KeyCodec
 from phantomdb.query.catalog.objects import FLEXIBLE_KEY, Index, Table
 from phantomdb.query.errors import InvalidParameterValue
 from phantomdb.query.indexes.documents import LABELS, check_search_index
@@ -26,7 +26,7 @@ from phantomdb.query.indexes.layout import IndexLayout
 from phantomdb.query.indexes.method import IndexMethod, Part, Ranking, Search
 from phantomdb.query.indexes.registry import register_index_method
 from phantomdb.query.indexes.scoring import SCORE
-from phantomdb.query.library._ext.search.postings import add_counts
+from phantomdb.query.library._ext.search import add_counts
 from phantomdb.query.library.indexes.text.analyzers import ANALYZERS, TEXT_LANGUAGES, analyzer, shortened
 from phantomdb.query.library.indexes.text.search import Field
 from phantomdb.query.library.indexes.text.selections import Fields, Selection, Word, best_first, terms_of
@@ -34,7 +34,7 @@ from phantomdb.query.library.text_search import configurations
 from phantomdb.query.values import BYTES, TEXT, Kind, Value
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query._ext.rows import EntryReader
     from phantomdb.query.indexes.access import Request
     from phantomdb.query.indexes.terms import Sources
     from phantomdb.query.plans import plan

@@ -27,7 +27,7 @@ from phantomdb.query.indexes.method import IndexMethod, Part, Ranking, Search
 from phantomdb.query.indexes.operator_classes import OperatorClass, operator_class_for, register_operator_class
 from phantomdb.query.indexes.registry import register_index_method
 from phantomdb.query.indexes.terms import Sources
-from phantomdb.query.library._ext.search.postings import add_vector
+from phantomdb.query.library._ext.search import add_vector
 from phantomdb.query.library.indexes.text import ts_rank
 from phantomdb.query.library.indexes.text.search import Field
 from phantomdb.query.library.text_search import configurations
@@ -36,8 +36,8 @@ from phantomdb.query.plans import plan
 from phantomdb.query.values import BYTES, INT, Type, Value
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
-    from phantomdb.query.library._ext.search.row_sets import Rows
+    from phantomdb.query._ext.rows import EntryReader
+    from phantomdb.query.library._ext.search import Rows
 
 RANK_COST = 0.1  # of ts_rank() from the entries of one row, in rows read in key order
 _INVERTED = Inverted()

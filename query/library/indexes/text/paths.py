@@ -18,12 +18,12 @@ from phantomdb.query.plans import plan
 from phantomdb.query.values import BYTES
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query._ext.rows import EntryReader
     from phantomdb.query.catalog.objects import Index, Table
     from phantomdb.query.indexes.groups import GroupSearch
     from phantomdb.query.indexes.layout import IndexLayout
     from phantomdb.query.indexes.method import IndexMethod
-    from phantomdb.query.library._ext.search.bm25 import ScoredTerm
+    from phantomdb.query.library._ext.search import ScoredTerm
     from phantomdb.query.library.indexes.text.search import Field
 
 

@@ -8,7 +8,7 @@ from functools import reduce
 from operator import and_
 from typing import NamedTuple
 
-from phantomdb.query.library._ext.search.bm25 import ScoredTerm
+from phantomdb.query.library._ext.search import ScoredTerm
 from phantomdb.query.library.indexes.text.analyzers import analyzer
 from phantomdb.query.library.indexes.text.documents import TextMapping
 from phantomdb.query.library.indexes.text.paths import TextLists

@@ -12,18 +12,28 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.query._ext.rows.pieces import pieces_of
-from phantomdb.query.library._ext.search.bm25 import ScoredRows, ScoredTerm
-from phantomdb.query.library._ext.search.postings import list_prefix, pack_list, pack_lists, pack_totals, sum_of
-from phantomdb.query.library._ext.search.row_sets import Rows, lists_of, merged, rows_of
-from phantomdb.query.library._ext.search.text_matches import matching_rows
+from phantomdb.query._ext.rows import pieces_of
+from phantomdb.query.library._ext.search import (
+    Rows,
+    ScoredRows,
+    ScoredTerm,
+    list_prefix,
+    lists_of,
+    matching_rows,
+    merged,
+    pack_list,
+    pack_lists,
+    pack_totals,
+    rows_of,
+    sum_of,
+)
 from phantomdb.query.library.text_search import queries
 from phantomdb.query.library.text_search.queries import NOT, Operand, Operator
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query._ext.rows import EntryReader
     from phantomdb.query.indexes.groups import Counts
-    from phantomdb.query.library._ext.search.postings import Postings
+    from phantomdb.query.library._ext.search import Postings
 
 K1, B = 1.2, 0.75  # the usual parameters of BM25
 # What a score that may tell nothing of other rows takes for their counts: texts with a lexeme, texts, and their words.

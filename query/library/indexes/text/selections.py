@@ -12,8 +12,7 @@ from msgspec import Struct
 from phantomdb.query.library.indexes.text.search import Field, ranked, union
 
 if TYPE_CHECKING:
-    from phantomdb.query.library._ext.search.bm25 import ScoredTerm
-    from phantomdb.query.library._ext.search.row_sets import Rows
+    from phantomdb.query.library._ext.search import Rows, ScoredTerm
 
 Fields = Callable[[str], Field]  # by their paths
 

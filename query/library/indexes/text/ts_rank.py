@@ -21,14 +21,14 @@ from phantomdb.query.errors import (
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.indexes.conditions import Condition
 from phantomdb.query.indexes.terms import Sources, is_fixed, is_stored, stored_expression
-from phantomdb.query.library._ext.search.bm25 import ScoredRows
+from phantomdb.query.library._ext.search import ScoredRows
 from phantomdb.query.library.text_search import queries
 from phantomdb.query.library.text_search.ranks import RANKS, checked_weights
 from phantomdb.query.plans import plan
 from phantomdb.query.values import INT, Kind
 
 if TYPE_CHECKING:
-    from phantomdb.query.library._ext.search.row_sets import Rows
+    from phantomdb.query.library._ext.search import Rows
     from phantomdb.query.library.indexes.text.search import Field
 
 

@@ -19,11 +19,10 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from phantomdb.core.errors import CorruptionError
-from phantomdb.query.library._ext.search.vector_centres import Centres
-from phantomdb.query.library._ext.search.vector_codes import Codec
+from phantomdb.query.library._ext.search import Centres, Codec
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.pieces import EntryBatch
+    from phantomdb.query._ext.rows import EntryBatch
 
 # The first value of a key. That of a list is LISTS and the name of its centre.
 MARKS, SETS, POINTERS, LISTS = b"\1", b"\2", b"\3", b"\4"

@@ -16,7 +16,7 @@ from threading import get_ident
 from typing import TYPE_CHECKING
 from zlib import crc32
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.support.stopping import check
 from phantomdb.query.catalog.keys import ROWS_PREFIX, id_prefix, id_range

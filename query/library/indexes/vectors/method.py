@@ -15,14 +15,14 @@ from phantomdb.query.errors import (
 from phantomdb.query.indexes.method import SEARCH_COST, IndexMethod, Part, Ranking, Search
 from phantomdb.query.indexes.operator_classes import classes_of, register_operator_class
 from phantomdb.query.indexes.registry import register_index_method
-from phantomdb.query.library._ext.search.vector_values import MAX_DIMENSIONS
+from phantomdb.query.library._ext.search import MAX_DIMENSIONS
 from phantomdb.query.library.indexes.vectors.centres import SETS
 from phantomdb.query.library.indexes.vectors.classes import CLASSES, STRUCTURE
 from phantomdb.query.library.indexes.vectors.entries import VectorLayout
 from phantomdb.query.library.indexes.vectors.ranking import nearest
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query._ext.rows import EntryReader
     from phantomdb.query.catalog.objects import Index, Table
     from phantomdb.query.indexes.conditions import Condition
     from phantomdb.query.indexes.keys import OrderedKeys

@@ -14,7 +14,7 @@ from phantomdb.query.library.types.vectors.documents import vector_at
 from phantomdb.query.plans import plan
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query._ext.rows import EntryReader
     from phantomdb.query.catalog.objects import Index, Table
     from phantomdb.query.engine import QueryEngine
     from phantomdb.query.indexes.keys import OrderedKeys

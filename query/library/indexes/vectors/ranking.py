@@ -13,11 +13,11 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.query import context
-from phantomdb.query._ext.rows.pieces import pieces_of
+from phantomdb.query._ext.rows import pieces_of
 from phantomdb.query.catalog.keys import ROWS_PREFIX
-from phantomdb.query.library._ext.search.vector_search import Candidates
+from phantomdb.query.library._ext.search import Candidates
 from phantomdb.query.library.indexes.vectors.centres import (
     LISTS,
     POINTERS,
@@ -29,9 +29,9 @@ from phantomdb.query.library.indexes.vectors.centres import (
 )
 
 if TYPE_CHECKING:
-    from phantomdb.query._ext.rows.index_search import EntryReader
+    from phantomdb.query._ext.rows import EntryReader
     from phantomdb.query.indexes.keys import OrderedKeys
-    from phantomdb.query.library._ext.search.vector_centres import Centres
+    from phantomdb.query.library._ext.search import Centres
     from phantomdb.query.library.indexes.vectors.classes import VectorClass
 
 DEVIATIONS = 1.9  # between an estimate and its bound, as RaBitQ's authors choose it

@@ -15,8 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.support.stopping import check
-from phantomdb.query.library._ext.search.vector_centres import Centres
-from phantomdb.query.library._ext.search.vector_values import Mean
+from phantomdb.query.library._ext.search import Centres, Mean
 from phantomdb.query.library.indexes.vectors.centres import CentreSet, Clusters, codec_for
 from phantomdb.query.library.types.vectors.data_types import Vector
 

@@ -11,7 +11,7 @@ from functools import partial
 from itertools import takewhile
 from typing import Any
 
-from phantomdb.core._ext.codec.objects import unchanged
+from phantomdb.core._ext.codec import unchanged
 from phantomdb.query.errors import InvalidParameterValue, NullValueNotAllowed, ProgramLimitExceeded
 from phantomdb.query.functions.registry import scalar
 from phantomdb.query.library.types.ltree.labels import LEVELS_MAX, LtreeType, check_length, labels_of, syntax_error

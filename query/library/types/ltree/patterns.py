@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from phantomdb.query import context
 from phantomdb.query.errors import ProgramLimitExceeded
-from phantomdb.query.library._ext.values.label_patterns import LabelStep, take_all
+from phantomdb.query.library._ext.values import LabelStep, take_all
 from phantomdb.query.library.types.ltree.labels import LEVELS_MAX, WORD, LtreeType, Word, syntax_error
 from phantomdb.query.support.long_calls import check_call
 from phantomdb.query.types.registry import register

@@ -13,7 +13,7 @@ from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from phantomdb.query.errors import NullValueNotAllowed
-from phantomdb.query.library._ext.values.usual_ranges import DATES, INTEGERS, MOMENTS, TIMESTAMPS, UsualRanges
+from phantomdb.query.library._ext.values import DATES, INTEGERS, MOMENTS, TIMESTAMPS, UsualRanges
 from phantomdb.query.library.types.ranges import algebra
 from phantomdb.query.library.types.ranges.algebra import AFTER, AT, BEFORE, HIGHEST, LOWEST, Span, Spans
 from phantomdb.query.library.types.ranges.subtypes import Subtype, bounds_of, subtype_of

@@ -10,8 +10,8 @@ from functools import partial
 from itertools import product
 from typing import Any
 
-from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.values.row_expressions import Staged
+from phantomdb.core._ext.codec import unchanged
+from phantomdb.query._ext.values import Staged
 from phantomdb.query.errors import InvalidRange, NullValueNotAllowed, SyntaxFailure
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import Derived, FunctionKind, Overload, Pattern, register, scalar

@@ -9,9 +9,8 @@ from functools import cache
 from operator import attrgetter
 from typing import Any
 
-from phantomdb.core._ext.codec.objects import unchanged
-from phantomdb.query._ext.values.numerics import int_in_range
-from phantomdb.query._ext.values.timestamps import write_timestamp
+from phantomdb.core._ext.codec import unchanged
+from phantomdb.query._ext.values import int_in_range, write_timestamp
 from phantomdb.query.errors import InvalidRange
 from phantomdb.query.library.types.ranges.algebra import AFTER, AT, BEFORE, FINITE, HIGHEST, LOWEST, Bound, Span
 from phantomdb.query.types.ranges.syntax import Written

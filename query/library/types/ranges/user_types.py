@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from phantomdb.core._ext.codec.objects import unchanged
+from phantomdb.core._ext.codec import unchanged
 from phantomdb.query.library.types.ranges import functions  # noqa: F401 (it registers the overloads)
 from phantomdb.query.library.types.ranges.data_types import MultirangeType, RangeType, SpanType
 from phantomdb.query.types import Cast, Context, Type

@@ -16,8 +16,8 @@ from phantomdb.query.catalog.search_configurations import UNACCENT, bare_name
 from phantomdb.query.errors import InvalidParameterValue, UndefinedObject
 from phantomdb.query.functions.properties import Operation, Source
 from phantomdb.query.functions.registry import FunctionKind, Overload, Volatility, register, resolve, scalar
-from phantomdb.query.library._ext.text_search.analyzer import lower
-from phantomdb.query.library._ext.text_search.parser import tokens as split
+from phantomdb.query.library._ext.text_search import lower
+from phantomdb.query.library._ext.text_search import tokens as split
 from phantomdb.query.library.text_search import query_syntax, tokens
 from phantomdb.query.library.text_search.configurations import Configuration, configuration, dictionary
 from phantomdb.query.library.text_search.oids import PARSER, PARSER_OID

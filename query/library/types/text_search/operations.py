@@ -12,7 +12,7 @@ from phantomdb.query.errors import (
 )
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.functions.registry import FunctionKind, Overload, register, scalar
-from phantomdb.query.library._ext.text_search import tsvector
+from phantomdb.query.library._ext import text_search as tsvector
 from phantomdb.query.library.text_search import queries, vectors
 from phantomdb.query.library.text_search.queries import AND, NOT, OR, Operator
 from phantomdb.query.library.text_search.ranks import RANKS, Rank, checked_weights, matches

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from phantomdb.query import errors as statements
 from phantomdb.query.errors import InvalidParameterValue, InvalidVector
-from phantomdb.query.library._ext.search.vector_values import MAX_DIMENSIONS, VectorFormat
+from phantomdb.query.library._ext.search import MAX_DIMENSIONS, VectorFormat
 from phantomdb.query.types import Cast, Context, DataType, Kind, Type
 from phantomdb.query.types.registry import register
 from phantomdb.query.values import DOUBLE, array

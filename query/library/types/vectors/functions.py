@@ -8,7 +8,7 @@ from functools import partial
 from phantomdb.query.errors import InvalidVector
 from phantomdb.query.functions import aggregates, registry
 from phantomdb.query.functions.properties import Operation
-from phantomdb.query.library._ext.search.vector_values import Mean, VectorFormat
+from phantomdb.query.library._ext.search import Mean, VectorFormat
 from phantomdb.query.library.types.vectors.data_types import HALFVEC, VECTOR, Halfvec, Vector
 from phantomdb.query.values import BIT, DOUBLE, INT, Type
 

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from phantomdb.core import errors
-from phantomdb.core._ext.storage.sstable import block
+from phantomdb.core._ext.storage import sstable as block
 
 Entry = tuple[bytes, int, int, bytes]
 

@@ -11,8 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.sstable.cache import CacheProbe
-from phantomdb.core._ext.storage.sstable.frames import poison_freed_frames
+from phantomdb.core._ext.storage.sstable import CacheProbe, poison_freed_frames
 
 FRAME = 1000
 CHARGE = CacheProbe(0, 1).frame_charge(FRAME)

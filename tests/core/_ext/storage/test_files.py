@@ -19,7 +19,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from phantomdb.core import errors
-from phantomdb.core._ext.storage.disk.files import (
+from phantomdb.core._ext.storage.disk import (
     CREATE,
     READ,
     WRITE,
@@ -274,7 +274,7 @@ def test_lock_refuses_a_second_holder(place: Place) -> None:
 
 def test_lock_of_another_process_is_named_and_dies_with_it(tmp_path: Path) -> None:
     program = (
-        "import sys\nfrom phantomdb.core._ext.storage.disk.files import PosixFileSystem\n"
+        "import sys\nfrom phantomdb.core._ext.storage.disk import PosixFileSystem\n"
         "lock = PosixFileSystem().lock(sys.argv[1])\nprint('held', flush=True)\nsys.stdin.read()\n"
     )
     fs = PosixFileSystem()
@@ -295,7 +295,7 @@ def test_lock_of_another_process_is_named_and_dies_with_it(tmp_path: Path) -> No
 def test_forked_child_does_not_keep_the_lock(tmp_path: Path) -> None:
     """The holder forks and is killed; its child lives on without the lock."""
     program = (
-        "import os, sys, signal\nfrom phantomdb.core._ext.storage.disk.files import PosixFileSystem\n"
+        "import os, sys, signal\nfrom phantomdb.core._ext.storage.disk import PosixFileSystem\n"
         "lock = PosixFileSystem().lock(sys.argv[1])\n"
         "if os.fork() == 0:\n    os.write(1, b'child\\n')\n    sys.stdin.read()\n    os._exit(0)\n"
         "sys.stdin.read()\n"

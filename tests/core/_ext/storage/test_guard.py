@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.guard import GuardProbe
+from phantomdb.core._ext.storage import GuardProbe
 
 
 def test_poll_frees_a_deferred_item_when_there_are_no_readers() -> None:

@@ -15,10 +15,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.disk.files import CREATE, BridgedFileSystem, FileSystem, PosixFileSystem
-from phantomdb.core._ext.storage.hashing import crc32c_of
-from phantomdb.core._ext.storage.log.reader import LogFeed, LogSegment
-from phantomdb.core._ext.storage.probes.log import LogProbe
+from phantomdb.core._ext.storage import crc32c_of
+from phantomdb.core._ext.storage.disk import CREATE, BridgedFileSystem, FileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.log import LogFeed, LogSegment
+from phantomdb.core._ext.storage.probes import LogProbe
 from phantomdb.core.errors import (
     CorruptionError,
     DatabaseClosed,

@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from phantomdb.core._ext.storage.disk.files import BridgedFileSystem
-from phantomdb.core._ext.storage.probes.log import LogProbe
+from phantomdb.core._ext.storage.disk import BridgedFileSystem
+from phantomdb.core._ext.storage.probes import LogProbe
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.core.storage.memory_disk import CrashMode
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from phantomdb.core._ext.storage.disk.files import BridgedFileSystem, FileSystem, PosixFileSystem
-from phantomdb.core._ext.storage.log.reader import LogFeed
-from phantomdb.core._ext.storage.probes.log import LogProbe
+from phantomdb.core._ext.storage.disk import BridgedFileSystem, FileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.log import LogFeed
+from phantomdb.core._ext.storage.probes import LogProbe
 from phantomdb.core.errors import DiskFull, InvalidArgument, WritesStopped
 from phantomdb.core.storage.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage.memory_disk import CrashMode

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle, entry_bytes
-from phantomdb.core._ext.storage.probes.memtable import MemtableCursor, fill, probe, seek_again, walk
+from phantomdb.core._ext.storage.memtable import MemtableHandle, entry_bytes
+from phantomdb.core._ext.storage.probes import MemtableCursor, fill, probe, seek_again, walk
 from phantomdb.core.errors import CorruptionError, LimitExceeded
 
 PUT, DELETE = 0, 1

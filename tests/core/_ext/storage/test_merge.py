@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.probes.cursors import CursorProbe, read_rows
+from phantomdb.core._ext.storage.probes import CursorProbe, read_rows
 from phantomdb.core.errors import StorageError
 
 PUT, DELETE, POINTER = 0, 1, 2

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.concurrency.read_set import ReadSetProbe
+from phantomdb.core._ext.storage.concurrency import ReadSetProbe
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
 
 keys_of_few_letters = st.binary(max_size=3).map(lambda key: bytes(byte % 4 for byte in key))

@@ -16,13 +16,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from phantomdb.core import errors
-from phantomdb.core._ext.storage import hashing
-from phantomdb.core._ext.storage.disk.files import PosixFileSystem
-from phantomdb.core._ext.storage.sstable import frames
-from phantomdb.core._ext.storage.sstable.cursor import TableScan
-from phantomdb.core._ext.storage.sstable.file import TableFile
-from phantomdb.core._ext.storage.sstable.table import TableCacheHandle, TableHandle
-from phantomdb.core._ext.storage.sstable.writer import write_table
+from phantomdb.core._ext import storage as hashing
+from phantomdb.core._ext.storage import sstable as frames
+from phantomdb.core._ext.storage.disk import PosixFileSystem
+from phantomdb.core._ext.storage.sstable import TableCacheHandle, TableFile, TableHandle, TableScan, write_table
 
 pytestmark = pytest.mark.variants("lowest", "newest")
 

@@ -11,10 +11,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.disk.files import CREATE, WRITE, BridgedFileSystem, PosixFileSystem
-from phantomdb.core._ext.storage.hashing import crc32c_of
-from phantomdb.core._ext.storage.probes.value_log import ValueLogProbe
-from phantomdb.core._ext.storage.value_log.file import ValueFile, unpack_pointer
+from phantomdb.core._ext.storage import crc32c_of
+from phantomdb.core._ext.storage.disk import CREATE, WRITE, BridgedFileSystem, PosixFileSystem
+from phantomdb.core._ext.storage.probes import ValueLogProbe
+from phantomdb.core._ext.storage.value_log import ValueFile, unpack_pointer
 from phantomdb.core.errors import (
     CorruptionError,
     DatabaseClosed,

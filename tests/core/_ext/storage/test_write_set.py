@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.storage.concurrency.write_set import WriteSetProbe
-from phantomdb.core._ext.storage.hashing import hash_prefix_of
+from phantomdb.core._ext.storage import hash_prefix_of
+from phantomdb.core._ext.storage.concurrency import WriteSetProbe
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
 
 PUT, DELETE, POINTER, RANGE_DELETE = range(4)

@@ -9,7 +9,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.frontends.sql.routines import replacing
-from phantomdb.query._ext.rows.row_operators import RowProgram
+from phantomdb.query._ext.rows import RowProgram
 from phantomdb.query.catalog import catalog, storage
 from phantomdb.query.catalog.keys import id_range
 from phantomdb.query.catalog.kinds import dependencies, renaming

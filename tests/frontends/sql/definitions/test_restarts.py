@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.catalog.catalog import PUBLIC_ID
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, OBJECTS, after

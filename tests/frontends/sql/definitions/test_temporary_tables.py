@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.query import errors as e
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, UPKEEP, after, counter_key
 from phantomdb.query.roles import Role

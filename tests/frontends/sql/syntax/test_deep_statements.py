@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import phantomdb
-from phantomdb.frontends.sql._ext.deep_calls import call_on_stack
+from phantomdb.frontends.sql._ext import call_on_stack
 
 pytestmark = pytest.mark.variants("sharded")
 
@@ -78,7 +78,7 @@ def test_a_forked_child_and_an_ending_process_do_not_wait_for_the_worker() -> No
     assert (
         output_of("""
 import os
-from phantomdb.frontends.sql._ext.deep_calls import call_on_stack
+from phantomdb.frontends.sql._ext import call_on_stack
 class Last:
     def __del__(self, call=call_on_stack, write=os.write):
         try:

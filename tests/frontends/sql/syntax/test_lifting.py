@@ -9,7 +9,7 @@ from decimal import Decimal
 import pgparse
 import pytest
 
-from phantomdb.frontends.sql._ext import sql_text
+from phantomdb.frontends.sql import _ext as sql_text
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.parse import Statement
 from phantomdb.query.errors import QueryError

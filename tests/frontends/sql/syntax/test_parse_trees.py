@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from phantomdb.frontends.sql._ext import parse_trees, sql_text
+from phantomdb.frontends.sql import _ext as parse_trees
+from phantomdb.frontends.sql import _ext as sql_text
 from phantomdb.frontends.sql.syntax.extensions import _Editor, without_ours
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.concurrency.write_set import WriteSetProbe
+from phantomdb.core._ext.storage.concurrency import WriteSetProbe
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.parse import Statement

@@ -9,8 +9,8 @@ from random import Random
 
 import pytest
 
-from phantomdb.query._ext.rows import aggregates as collections
-from phantomdb.query._ext.values.numerics import NumericExtreme
+from phantomdb.query._ext import rows as collections
+from phantomdb.query._ext.values import NumericExtreme
 from phantomdb.query.functions.long_arrays import indexed
 from phantomdb.query.values import NUMERIC, TEXT, array
 from phantomdb.query.values.casts import to_text

@@ -8,9 +8,8 @@ from random import Random
 
 import pytest
 
-from phantomdb.core._ext.support.giving_up import WouldBlock
-from phantomdb.core._ext.support.work_limit import limited
-from phantomdb.query._ext.values.kernels import texts
+from phantomdb.core._ext.support import WouldBlock, limited
+from phantomdb.query._ext.values import kernels as texts
 from phantomdb.query.functions.registry import resolve
 from phantomdb.query.values import INT, TEXT
 from tests.support.oracles import texts as oracle

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 import phantomdb
-from phantomdb.query._ext.rows import windows as kernels
+from phantomdb.query._ext import rows as kernels
 from phantomdb.query.executors.rows import windows
 from tests.support.oracles import windows as oracle
 from tests.support.oracles.outcomes import assert_same, outcome

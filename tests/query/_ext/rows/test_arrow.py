@@ -16,12 +16,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core._ext.codec.document import decode, encode
-from phantomdb.core._ext.codec.key_tuple import KeyCodec
-from phantomdb.core._ext.codec.record import RecordCodec
-from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core._ext.codec import KeyCodec, RecordCodec, decode, encode
+from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict, SnapshotClosed
-from phantomdb.query._ext.rows.arrow.reader import (
+from phantomdb.query._ext.rows.arrow import (
     FROM_KEY,
     FROM_RECORD,
     FROM_ROW_KEY,

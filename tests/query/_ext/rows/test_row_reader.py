@@ -13,11 +13,9 @@ from hypothesis import strategies as st
 import phantomdb
 from phantomdb.core.errors import CorruptionError, LimitExceeded, RetryableConflict
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.query._ext.rows import row_reader
-from phantomdb.query._ext.rows.row_operators import Operator, RowProgram
-from phantomdb.query._ext.rows.row_reader import STALE, RowReader
-from phantomdb.query._ext.rows.row_reads import PointRead, RangeRead
-from phantomdb.query._ext.values.row_expressions import Constant, EvaluationContext
+from phantomdb.query._ext import rows as row_reader
+from phantomdb.query._ext.rows import STALE, Operator, PointRead, RangeRead, RowProgram, RowReader
+from phantomdb.query._ext.values import Constant, EvaluationContext
 from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.query.catalog.objects import IndexColumn
 from phantomdb.query.catalog.storage import VERSION_BYTES

@@ -14,11 +14,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import phantomdb
-from phantomdb.core._ext.support.giving_up import GiveUp
+from phantomdb.core._ext.support import GiveUp
 from phantomdb.core.errors import LimitExceeded, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.query._ext.rows.writes import begin
-from phantomdb.query._ext.rows.writing.row_changes import OnConflict, RowInsert
+from phantomdb.query._ext.rows import begin
+from phantomdb.query._ext.rows.writing import OnConflict, RowInsert
 from phantomdb.query.catalog.keys import CATALOG_PREFIX
 from phantomdb.query.catalog.storage import VERSION_BYTES, fence_key
 from phantomdb.query.errors import QueryError, UniqueViolation

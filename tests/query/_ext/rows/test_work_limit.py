@@ -6,10 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from phantomdb.core._ext.support import work_limit
-from phantomdb.core._ext.support.giving_up import GiveUp
-from phantomdb.core._ext.support.work_limit import limited
-from phantomdb.query._ext.values.row_expressions import ColumnValue, FunctionValue, computed_rows
+from phantomdb.core._ext import support as work_limit
+from phantomdb.core._ext.support import GiveUp, limited
+from phantomdb.query._ext.values import ColumnValue, FunctionValue, computed_rows
 
 LENGTH = FunctionValue(len, [ColumnValue(0)], True)
 LONG = "x" * 200_000

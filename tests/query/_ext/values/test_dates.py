@@ -8,10 +8,8 @@ from random import Random
 import pytest
 
 from phantomdb.query import context
-from phantomdb.query._ext.values.kernels import dates
-from phantomdb.query._ext.values.numerics import KERNELS, NumericSource
-from phantomdb.query._ext.values.row_expressions import interval_key
-from phantomdb.query._ext.values.timestamps import write_time
+from phantomdb.query._ext.values import KERNELS, NumericSource, interval_key, write_time
+from phantomdb.query._ext.values import kernels as dates
 from phantomdb.query.library.functions.templates.formatting import PATTERNS, formatted
 from phantomdb.query.values import Interval
 from phantomdb.query.values.infinite import infinite

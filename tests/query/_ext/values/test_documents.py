@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 
-from phantomdb.query._ext.values.kernels import documents
+from phantomdb.query._ext.values import kernels as documents
 from phantomdb.query.values import DOUBLE, NUMERIC
 from phantomdb.query.values.casts import writer
 from tests.support.oracles import documents as oracle

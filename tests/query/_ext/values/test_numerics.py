@@ -10,9 +10,16 @@ from random import Random
 
 import pytest
 
-from phantomdb.query._ext.values import numerics
-from phantomdb.query._ext.values.numerics import KERNELS, NumericCall, NumericComparison, NumericSource, unboxed
-from phantomdb.query._ext.values.row_expressions import ColumnValue, float_key
+from phantomdb.query._ext import values as numerics
+from phantomdb.query._ext.values import (
+    KERNELS,
+    ColumnValue,
+    NumericCall,
+    NumericComparison,
+    NumericSource,
+    float_key,
+    unboxed,
+)
 from phantomdb.query.functions.numbers.arithmetic import numeric_root
 from phantomdb.query.values import NUMERIC, decimal
 from phantomdb.query.values.numbers import EXACT, WITH_NAN, float_from_numeric, read_numeric

@@ -17,11 +17,10 @@ import phantomdb
 from phantomdb.core.errors import CorruptionError
 from phantomdb.files.export import write
 from phantomdb.files.formats import binary
-from phantomdb.query._ext.rows.arrow.writer import value_bytes
-from phantomdb.query._ext.values.kernels.dates import session_zone
-from phantomdb.query._ext.wire import field_reader
-from phantomdb.query._ext.wire.field_reader import ValueReader, binary_rows, text_rows
-from phantomdb.query._ext.wire.field_writer import Columns, RowWriter
+from phantomdb.query._ext import wire as field_reader
+from phantomdb.query._ext.rows.arrow import value_bytes
+from phantomdb.query._ext.values.kernels import session_zone
+from phantomdb.query._ext.wire import Columns, RowWriter, ValueReader, binary_rows, text_rows
 from phantomdb.query.arrow.columns import as_stored, to_arrow, to_python
 from phantomdb.query.errors import BadFileFormat, DatetimeOutOfRange, QueryError
 from phantomdb.query.loading.formats import FileFormat

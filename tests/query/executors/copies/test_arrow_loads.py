@@ -15,7 +15,7 @@ import pyarrow.parquet
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.engine.keyspace import KeySpace
+from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import PhantomError
 from phantomdb.query.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.query.loading import load, stored_columns, whole_rows

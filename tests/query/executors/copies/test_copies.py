@@ -12,7 +12,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.query._ext.rows.arrow.reader import FROM_IDENTITY, ArrowColumn, ArrowReader
+from phantomdb.query._ext.rows.arrow import FROM_IDENTITY, ArrowColumn, ArrowReader
 from phantomdb.query.errors import NumericTooWide
 from phantomdb.query.executors.copies import changes, manager
 from phantomdb.query.tables.sharding import shard_tables

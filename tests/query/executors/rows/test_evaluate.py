@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from phantomdb.query._ext.values.row_expressions import Arithmetic, EvaluationContext
+from phantomdb.query._ext.values import Arithmetic, EvaluationContext
 from phantomdb.query.errors import (
     CardinalityViolation,
     DivisionByZero,

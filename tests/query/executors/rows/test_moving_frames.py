@@ -8,7 +8,7 @@ from decimal import Decimal
 import pytest
 
 import phantomdb
-from phantomdb.query._ext.values.numerics import NumericAverage, NumericVariance
+from phantomdb.query._ext.values import NumericAverage, NumericVariance
 from phantomdb.query.executors.rows import window_calls
 from phantomdb.query.functions import aggregates
 

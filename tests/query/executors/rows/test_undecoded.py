@@ -7,7 +7,7 @@ from decimal import Decimal
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.codec import document
+from phantomdb.core._ext import codec as document
 from phantomdb.query.executors.rows import parts
 from phantomdb.query.functions.json import operators
 from tests.support.spies import calls_of

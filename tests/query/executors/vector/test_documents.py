@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from phantomdb.core._ext.codec.document import encode
+from phantomdb.core._ext.codec import encode
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.executors.vector.kernels import json_kernel

@@ -18,7 +18,7 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.codec.document import encode
+from phantomdb.core._ext.codec import encode
 from phantomdb.core.errors import DatabaseClosed
 from phantomdb.query import context
 from phantomdb.query.errors import (

@@ -9,7 +9,7 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.query._ext.rows.arrow import json_columns
+from phantomdb.query._ext.rows import arrow as json_columns
 from phantomdb.query.arrow.values import exact_decimal, write_document
 from phantomdb.query.errors import (
     DivisionByZero,

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace
 from phantomdb.errors import CorruptionError, InvalidParameterValue, RetryableConflict, UndefinedObject
-from phantomdb.query._ext.rows.index_search import EntryReader
+from phantomdb.query._ext.rows import EntryReader
 from phantomdb.query.catalog.keys import ROWS_PREFIX
-from phantomdb.query.library._ext.search.postings import add_counts, add_vector
+from phantomdb.query.library._ext.search import add_counts, add_vector
 from phantomdb.query.library.indexes.text.search import Field, ranked
 from phantomdb.query.library.text_search import query_syntax
 from phantomdb.query.library.text_search.configurations import configuration

@@ -14,7 +14,7 @@ import pytest
 import phantomdb
 from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.errors import InvalidVector, QueryError, RetryableConflict
-from phantomdb.query.library._ext.search.vector_search import Candidates
+from phantomdb.query.library._ext.search import Candidates
 from phantomdb.query.library.indexes.vectors import ranking, training
 from phantomdb.query.tables import work
 from phantomdb.query.tables.sharding import shard_tables

@@ -9,9 +9,14 @@ import pytest
 
 from phantomdb.query.catalog.search_configurations import LANGUAGES
 from phantomdb.query.errors import ProgramLimitExceeded, UndefinedObject
-from phantomdb.query.library._ext.text_search.analyzer import Analyzer
-from phantomdb.query.library._ext.text_search.parser import tokens
-from phantomdb.query.library._ext.text_search.tsvector import entries, from_entries, lexeme_count, position_count
+from phantomdb.query.library._ext.text_search import (
+    Analyzer,
+    entries,
+    from_entries,
+    lexeme_count,
+    position_count,
+    tokens,
+)
 from phantomdb.query.library.text_search.configurations import configuration
 
 BLANK = 12

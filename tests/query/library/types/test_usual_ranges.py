@@ -9,7 +9,7 @@ from itertools import product
 import pytest
 
 from phantomdb.core.errors import PhantomError
-from phantomdb.query.library._ext.values.usual_ranges import INTEGERS, UsualRanges
+from phantomdb.query.library._ext.values import INTEGERS, UsualRanges
 from phantomdb.query.library.indexes.interval_classes import RangeClass
 from phantomdb.query.library.types.ranges.algebra import AT, BEFORE, FINITE, HIGHEST, LOWEST
 from phantomdb.query.library.types.ranges.data_types import BUILT_IN, SpanType, span_type

@@ -1,0 +1,7 @@
+"""Compiled parts of a node's loop."""
+include "commit_queues.pyx"
+include "sockets.pyx"
+include "framing.pyx"
+include "log_positions.pyx"
+include "leases.pyx"
+include "tasks.pyx"

@@ -1,0 +1,10 @@
+# The declarations of this extension, each after those that it needs.
+include "batch.pxd"
+include "census.pxd"
+include "guard.pxd"
+include "hashing.pxd"
+include "huge_pages.pxd"
+include "interpreter.pxd"
+include "limits.pxd"
+include "owned_bytes.pxd"
+include "shards.pxd"

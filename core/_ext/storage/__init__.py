@@ -1,1 +1,0 @@
-"""What all parts of the store share: batches of writes, hashes, limits, and the guard of lock-free reads."""

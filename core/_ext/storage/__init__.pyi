@@ -1,0 +1,3 @@
+from .census import *
+from .guard import *
+from .hashing import *

@@ -1,1 +1,0 @@
-"""Concurrency control: the read set, write set and intents of a transaction, and their validation."""

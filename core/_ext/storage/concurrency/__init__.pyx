@@ -1,0 +1,8 @@
+"""Concurrency control: the read set, write set and intents of a transaction, and their validation."""
+include "read_set.pyx"
+include "runs.pyx"
+include "spilled_keys.pyx"
+include "intents.pyx"
+include "write_set.pyx"
+include "own_rows.pyx"
+include "validation.pyx"

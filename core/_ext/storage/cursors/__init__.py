@@ -1,1 +1,0 @@
-"""Reading in key order: merging sources, and skipping deleted ranges."""

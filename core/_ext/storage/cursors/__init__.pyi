@@ -1,0 +1,3 @@
+from .gaps import *
+from .merge import *
+from .tombstones import *

@@ -1,1 +1,0 @@
-"""Files and folders, without the GIL."""

@@ -1,0 +1,3 @@
+from .bridge import *
+from .files import *
+from .folders import *

@@ -1,1 +1,0 @@
-"""The write-ahead log: writing, reading, recovery and repair."""

@@ -1,0 +1,6 @@
+from .cut import *
+from .reader import *
+from .recovery import *
+from .salvage import *
+from .segments import *
+from .writer import *

@@ -1,0 +1,7 @@
+"""The write-ahead log: writing, reading, recovery and repair."""
+include "segments.pyx"
+include "writer.pyx"
+include "recovery.pyx"
+include "reader.pyx"
+include "cut.pyx"
+include "salvage.pyx"

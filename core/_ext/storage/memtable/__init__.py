@@ -1,1 +1,0 @@
-"""The newest writes, in memory."""

@@ -1,0 +1,3 @@
+from .arena import *
+from .memtable import *
+from .sort import *

@@ -1,0 +1,4 @@
+from .cursors import *
+from .log import *
+from .memtable import *
+from .value_log import *

@@ -1,0 +1,5 @@
+"""Parts of the engine driven from Python, for tests. They are built in a checkout only, and are not in the wheel."""
+include "cursors.pyx"
+include "log.pyx"
+include "memtable.pyx"
+include "value_log.pyx"

@@ -1,0 +1,6 @@
+"""An engine as one replica of a group: its entries, and commits that wait for a majority."""
+include "entries.pyx"
+include "replica_log.pyx"
+include "take_back.pyx"
+include "replication.pyx"
+include "syncer.pyx"

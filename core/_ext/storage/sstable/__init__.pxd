@@ -1,0 +1,10 @@
+# The declarations of this extension, each after those that it needs.
+include "block.pxd"
+include "frames.pxd"
+include "cache.pxd"
+include "compression.pxd"
+include "format.pxd"
+include "table.pxd"
+include "reader.pxd"
+include "cursor.pxd"
+include "writer.pxd"

@@ -1,1 +1,0 @@
-"""Sorted table files: their format, writer and readers, and the cache of their blocks."""

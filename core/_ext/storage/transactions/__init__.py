@@ -1,1 +1,0 @@
-"""Transactions: their reads, writes, row locks and commits, also those that exceed memory."""

@@ -1,0 +1,5 @@
+from .compaction import *
+from .handover import *
+from .read_cursor import *
+from .retention import *
+from .view import *

@@ -1,0 +1,6 @@
+"""The LSM tree: views of memtables and levels, the choice of versions, and compaction."""
+include "retention.pyx"
+include "compaction.pyx"
+include "handover.pyx"
+include "view.pyx"
+include "read_cursor.pyx"

@@ -1,1 +1,0 @@
-"""Files for large values, so that compaction moves only pointers."""

@@ -1,0 +1,2 @@
+from .file import *
+from .values import *

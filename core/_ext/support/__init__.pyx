@@ -1,0 +1,5 @@
+"""What all extensions stand on: the platform, statuses, the budget of memory, and the limits of inline work."""
+include "budget.pyx"
+include "giving_up.pyx"
+include "status.pyx"
+include "work_limit.pyx"

@@ -1,0 +1,2 @@
+# The declarations of this extension, each after those that it needs.
+include "buffers.pxd"

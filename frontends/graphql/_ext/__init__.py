@@ -1,4 +1,0 @@
-"""Compiled parts of the GraphQL frontend: its lexer, the reader of inputs, and the writer of responses.
-
-They cimport nothing of PhantomDB, so they depend on no layout of its structures.
-"""

@@ -1,0 +1,3 @@
+from .graphql_text import *
+from .input_reader import *
+from .json_writer import *

@@ -1,0 +1,2 @@
+from .conversing import *
+from .fast_queries import *

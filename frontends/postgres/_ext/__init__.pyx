@@ -1,0 +1,3 @@
+"""Compiled parts of PostgreSQL's protocol."""
+include "fast_queries.pyx"
+include "conversing.pyx"

@@ -1,0 +1,1 @@
+from .csv_records import *

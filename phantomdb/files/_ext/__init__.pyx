@@ -1,0 +1,2 @@
+"""Compiled parts of the readers of files."""
+include "csv_records.pyx"

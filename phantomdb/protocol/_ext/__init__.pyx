@@ -1,0 +1,6 @@
+"""The work of the protocol for each message: frames, MessagePack, and a blocking connection."""
+include "coroutines.pyx"
+include "messagepack.pyx"
+include "zmtp.pyx"
+include "line.pyx"
+include "mutex.pyx"

@@ -1,0 +1,8 @@
+"""An engine that reads another process's store in place, and the service through which it commits there."""
+include "channels.pyx"
+include "holders.pyx"
+include "sharing.pyx"
+include "views.pyx"
+include "service.pyx"
+include "engine.pyx"
+include "numbers.pyx"

@@ -1,0 +1,2 @@
+from .gathering import *
+from .walks import *

@@ -1,0 +1,3 @@
+"""Passes over plans."""
+include "walks.pyx"
+include "gathering.pyx"

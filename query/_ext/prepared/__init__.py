@@ -1,1 +1,0 @@
-"""What each run of a prepared statement repeats: its tests of the session, its read or change, and its result."""

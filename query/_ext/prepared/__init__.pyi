@@ -1,0 +1,2 @@
+from .changes import *
+from .statements import *

@@ -1,1 +1,0 @@
-"""The fields of a result, and the cursor over its rows."""

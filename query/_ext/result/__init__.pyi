@@ -1,0 +1,2 @@
+from .cursor import *
+from .fields import *

@@ -1,0 +1,13 @@
+# The declarations of this extension, each after those that it needs.
+include "large_values.pxd"
+include "undecoded.pxd"
+include "row_reader.pxd"
+include "row_operators.pxd"
+include "change_counts.pxd"
+include "writes.pxd"
+include "sorted_entries.pxd"
+include "row_format.pxd"
+include "packed_pairs.pxd"
+include "pieces.pxd"
+include "rows_fields.pxd"
+include "row_identity.pxd"

@@ -1,1 +1,0 @@
-"""Rows: their format and their readers, and the operators, aggregates and windows of the row executor."""

@@ -1,1 +1,0 @@
-"""Rows to and from the columns of Arrow."""

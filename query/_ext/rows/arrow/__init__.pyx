@@ -1,0 +1,5 @@
+"""Rows to and from the columns of Arrow."""
+include "column.pyx"
+include "json_columns.pyx"
+include "reader.pyx"
+include "writer.pyx"

@@ -1,1 +1,0 @@
-"""Documents as rows: filters, indexes, scans and groups."""

@@ -1,0 +1,6 @@
+"""Documents as rows: filters, indexes, scans and groups."""
+include "groups.pyx"
+include "matcher.pyx"
+include "index.pyx"
+include "rows.pyx"
+include "scan.pyx"

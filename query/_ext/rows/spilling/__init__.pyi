@@ -1,0 +1,5 @@
+from .codec import *
+from .holding import *
+from .keyed import *
+from .sorter import *
+from .spool import *

@@ -1,0 +1,6 @@
+"""Rows that a statement must hold: in memory while the budget has room, and then in temporary files."""
+include "codec.pyx"
+include "holding.pyx"
+include "keyed.pyx"
+include "spool.pyx"
+include "sorter.pyx"

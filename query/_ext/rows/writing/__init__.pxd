@@ -1,0 +1,10 @@
+# The declarations of this extension, each after those that it needs.
+include "free_keys.pxd"
+include "write_rules.pxd"
+include "write_order.pxd"
+include "large_values.pxd"
+include "parents.pxd"
+include "row_writer.pxd"
+include "keys_ahead.pxd"
+include "statement_end.pxd"
+include "row_changes.pxd"

@@ -1,1 +1,0 @@
-"""Writing rows: their keys, index entries, constraints and large values."""

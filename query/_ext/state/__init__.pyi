@@ -1,0 +1,3 @@
+from .backend_runs import *
+from .session_fields import *
+from .statement_statistics import *

@@ -1,1 +1,0 @@
-"""The limits of each thread, by which a statement stops in the middle of a long call."""

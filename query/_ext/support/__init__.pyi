@@ -1,0 +1,1 @@
+from .call_checks import *

@@ -1,1 +1,0 @@
-"""Values in texts: JSON, arrays and rows, collation keys."""

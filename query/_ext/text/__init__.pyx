@@ -1,0 +1,6 @@
+"""Values in texts: JSON, arrays and rows, collation keys."""
+include "collation_keys.pyx"
+include "containers.pyx"
+include "json_fractions.pyx"
+include "json_text.pyx"
+include "json_parsing.pyx"

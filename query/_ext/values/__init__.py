@@ -1,1 +1,0 @@
-"""Operations on single values: arithmetic, casts, orders and paths into documents, and the expressions over them."""

@@ -1,0 +1,8 @@
+"""Operations on single values: arithmetic, casts, orders and paths into documents, and the expressions over them."""
+include "document_order.pyx"
+include "field_path.pyx"
+include "row_expressions.pyx"
+include "json_order.pyx"
+include "numerics.pyx"
+include "timestamps.pyx"
+include "uuids.pyx"

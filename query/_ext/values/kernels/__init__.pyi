@@ -1,0 +1,3 @@
+from .dates import *
+from .documents import *
+from .texts import *

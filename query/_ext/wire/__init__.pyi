@@ -1,0 +1,2 @@
+from .field_reader import *
+from .field_writer import *

@@ -1,0 +1,6 @@
+from .analyzer import *
+from .parser import *
+from .ranks import *
+from .tsquery import *
+from .tsvector import *
+from .word_cache import *

@@ -1,0 +1,7 @@
+"""Text search: the parser of words, the stored forms of tsvector and tsquery, matches and ranks."""
+include "parser.pyx"
+include "tsvector.pyx"
+include "word_cache.pyx"
+include "analyzer.pyx"
+include "tsquery.pyx"
+include "ranks.pyx"

@@ -1,1 +1,0 @@
-"""The work for each value of hstore, ltree, ranges, hashes and statistics."""

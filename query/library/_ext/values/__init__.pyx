@@ -1,0 +1,6 @@
+"""The work for each value of hstore, ltree, ranges, hashes and statistics."""
+include "hstore_text.pyx"
+include "label_patterns.pyx"
+include "lookup3.pyx"
+include "moments.pyx"
+include "usual_ranges.pyx"
