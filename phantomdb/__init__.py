@@ -10,15 +10,12 @@ PYTEST_DONT_REWRITE: or pytest, which finds a plug-in here, warns programs that 
 
 from __future__ import annotations
 
-import sys
-
 from phantomdb.query import BUNDLED as _BUNDLED
 
 TYPE_CHECKING = False  # replaces typing's, whose import takes longer than all the rest here
 
 if TYPE_CHECKING:
     import os
-    from importlib.machinery import ModuleSpec
     from typing import Literal, Unpack, overload
 
     from phantomdb import aio, dbapi, errors
@@ -218,24 +215,3 @@ if not TYPE_CHECKING:  # else a type checker would accept any name
 
 def __dir__() -> list[str]:
     return sorted({*globals(), *_MODULES})
-
-
-class _LastFinder:
-    """Tells why an extension is missing. It stands last among the finders, so only a failed import reaches it."""
-
-    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        if not name.startswith("phantomdb."):
-            return None
-        from pathlib import Path
-
-        root = Path(__file__).parent.parent
-        if root.joinpath(*name.split(".")).with_suffix(".pyx").exists():
-            raise ModuleNotFoundError(
-                f"{name} is not compiled in the source folder {root}, which Python prefers to an installed PhantomDB: "
-                "start your program in another folder, or run `make build` in this one",
-                name=name,
-            )
-        return None
-
-
-sys.meta_path.append(_LastFinder())

@@ -14,9 +14,11 @@ from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.slow
 
-SOURCES = "phantomdb/core/_ext"
+SOURCES = "phantomdb/core/_ext/one"
 FILES = {
-    "one.pyx": "from phantomdb.core._ext.numbers cimport FIRST, SECOND\n\ndef value():\n    return FIRST + SECOND\n",
+    "__init__.pyx": 'include "one.pyx"\n',
+    "__init__.pxd": 'include "numbers.pxd"\n',
+    "one.pyx": "def value():\n    return FIRST + SECOND\n",
     "numbers.pxd": 'cdef enum:\n    FIRST = 1\n\ncdef extern from "numbers.h":\n    int SECOND\n',
     "numbers.h": "#define SECOND 10\n",
 }
@@ -40,7 +42,7 @@ def original(tmp_path_factory: pytest.TempPathFactory) -> Path:
     shutil.copy(ROOT / "setup.py", folder)
     extensions = folder / SOURCES
     extensions.mkdir(parents=True)
-    for package in (extensions.parents[1], extensions.parent, extensions):
+    for package in extensions.parents[:3]:
         (package / "__init__.py").touch()
     for name, text in FILES.items():
         (extensions / name).write_text(text)
@@ -91,7 +93,7 @@ def test_a_strict_build_fails_for_a_warning_that_an_earlier_build_has_seen(proje
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("pattern", ["phantomdb/**/one.*.so", "build/**/one.*.so", "build/**/one.*"])
+@pytest.mark.parametrize("pattern", ["phantomdb/**/one/*.so", "build/**/one/*.so", "build/**/one/__init__.*"])
 def test_what_a_power_loss_has_damaged_is_made_again(project: Path, pattern: str) -> None:
     found = list(project.glob(pattern))
     assert found
@@ -102,7 +104,7 @@ def test_what_a_power_loss_has_damaged_is_made_again(project: Path, pattern: str
 
 
 def test_an_extension_whose_source_has_gone_is_removed(project: Path) -> None:
-    (extension,) = project.glob("phantomdb/**/one.*.so")
-    left = Path(shutil.copy(extension, extension.with_name(extension.name.replace("one", "gone"))))
+    (extension,) = project.glob("phantomdb/**/one/*.so")
+    left = Path(shutil.copy(extension, extension.with_name(extension.name.replace("__init__", "gone"))))
     build(project)
     assert extension.exists() and not left.exists()

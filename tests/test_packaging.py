@@ -139,12 +139,11 @@ def wheel(sdist: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def modules() -> set[str]:
     """Names of all modules that users get, as paths without suffix."""
-    suffixes = {".py", ".pyx"}
     return {"phantomdb/_cython"} | {
         path.relative_to(ROOT).with_suffix("").as_posix()
         for folder in ("", "core", "query", "frontends", "cluster")
         for path in (ROOT / "phantomdb" / folder).rglob("*")
-        if path.suffix in suffixes and "probes" not in path.parts
+        if (path.suffix == ".py" or path.name == "__init__.pyx") and "probes" not in path.parts
     }
 
 

@@ -59,7 +59,7 @@ def written(folder: Path, text: str) -> Path:
 def test_every_extension_compiles_for_apple_silicon(tmp_path: Path) -> None:
     """Against the headers of macOS, but with this machine's Python.h."""
     sources = sorted(GENERATED.rglob("*.c"))
-    assert len(sources) > 100
+    assert len(sources) > 30
 
     def check(number: int) -> None:
         compiled(APPLE, sources[number], tmp_path / f"{number}.o", "-c", "-O0", f"-I{sysconfig.get_path('include')}")

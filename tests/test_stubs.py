@@ -10,27 +10,19 @@ import ast
 import importlib
 import inspect
 import re
-from pathlib import Path
+from collections import Counter
 from types import ModuleType
 
 import pytest
 
+from tests.support.imports import STATEMENT, sources
+
 pytestmark = pytest.mark.lint
 
-SOURCES = Path(__file__).resolve().parent.parent / "phantomdb"
-PACKAGES = "core", "query", "cluster", "protocol", "files", "frontends/graphql", "frontends/postgres", "frontends/sql"
-
-
-def names(pattern: str) -> list[str]:
-    """Of the modules below each _ext, without "phantomdb."."""
-    return sorted(
-        ".".join(path.relative_to(SOURCES).with_suffix("").parts)
-        for package in PACKAGES
-        for path in (SOURCES / package / "_ext").rglob(pattern)
-    )
-
-
-EXTENSIONS = names("*.pyx")
+FOLDERS = {module: path.parent for path, module in sources().items() if path.name == "__init__.pyx"}
+EXTENSIONS = sorted(FOLDERS)
+EXTENSIONS_MAX = 41  # with the probes, which only tests have. Each costs time in the build, and at each start
+DEFINITION = re.compile(r"^(?:(?:def|class) (\w+)|(\w+) = )", re.M)
 Definition = ast.FunctionDef | ast.AsyncFunctionDef
 
 
@@ -152,21 +144,44 @@ def compare(module: ModuleType, stub: str) -> list[str]:
     return problems
 
 
-def test_the_list_of_extensions_is_not_empty() -> None:
-    assert EXTENSIONS, "no .pyx found: this test would pass on nothing"
+def parts(name: str, suffix: str) -> list[str]:
+    return sorted(path.stem for path in FOLDERS[name].glob(f"*{suffix}") if path.stem != "__init__")
+
+
+def test_there_are_few_extensions() -> None:
+    assert 0 < len(EXTENSIONS) < EXTENSIONS_MAX  # Cython's shared module is one more
+    assert {path.parent for path in sources() if path.suffix in {".pyx", ".pxd"}} == {*FOLDERS.values()}
 
 
 @pytest.mark.parametrize("name", EXTENSIONS)
 def test_stub_and_module_agree(name: str) -> None:
-    stub = SOURCES / f"{name.replace('.', '/')}.pyi"
-    assert stub.exists(), f"write {name}.pyi beside {name}.pyx"
-    module = importlib.import_module(f"phantomdb.{name}")
-    problems = compare(module, stub.read_text("utf-8"))
+    assert parts(name, ".pyi") == parts(name, ".pyx"), "each .pyx has a .pyi beside it"
+    stub = "".join((FOLDERS[name] / f"{part}.pyi").read_text("utf-8") for part in parts(name, ".pyi"))
+    problems = compare(importlib.import_module(name), stub)
     assert not problems, "\n" + "\n".join(problems)
 
 
-def test_no_stub_without_extension() -> None:
-    assert set(names("*.pyi")) <= set(EXTENSIONS)
+@pytest.mark.parametrize("name", EXTENSIONS)
+@pytest.mark.parametrize("suffix", [".pyx", ".pxd", ".pyi"])
+def test_an_extension_has_each_file_of_its_folder_once(name: str, suffix: str) -> None:
+    whole = FOLDERS[name] / f"__init__{suffix}"
+    listed = re.findall(r'^(?:include "|from \.)(\w+)', whole.read_text("utf-8"), re.M) if whole.exists() else []
+    assert sorted(listed) == parts(name, suffix)
+
+
+@pytest.mark.parametrize("name", EXTENSIONS)
+def test_no_two_files_of_an_extension_define_one_name(name: str) -> None:
+    """They share a namespace, in which the later definition of a Python name would win in silence."""
+    texts = [(FOLDERS[name] / f"{part}.pyx").read_text("utf-8") for part in parts(name, ".pyx")]
+    names = Counter(one for text in texts for one in {"".join(found) for found in DEFINITION.findall(text)})
+    assert not [one for one, count in names.items() if count > 1]
+
+
+def test_nothing_imports_a_single_file_of_an_extension() -> None:
+    """A type checker would find its stub, but only the folder is a module."""
+    files = {f"{name}.{part}" for name in EXTENSIONS for part in parts(name, ".pyx")}
+    found = {(path.name, one[1]) for path in sources() for one in STATEMENT.finditer(path.read_text("utf-8"))}
+    assert not {(path, module) for path, module in found if module in files}
 
 
 @pytest.mark.parametrize(

@@ -52,7 +52,7 @@ def test_each_published_name_loads_and_is_listed_for_type_checkers() -> None:
 def test_graphql_takes_few_names_and_all_from_the_interface() -> None:
     modules, names = set(), set()
     for path in GRAPHQL.rglob("*"):
-        text = path.read_text("utf-8") if path.suffix in (".py", ".pyi", ".pyx", ".pxi") else ""
+        text = path.read_text("utf-8") if path.suffix in (".py", ".pyi", ".pyx", ".pxd") else ""
         for module, imported, whole in IMPORT.findall(text):
             modules.add(module or whole)
             names.update(re.findall(r"(\w+)(?: as \w+)?", re.sub("#.*", "", imported)))

@@ -21,18 +21,18 @@ from tests.fuzz.targets import TARGETS
 from tests.support.paths import ROOT
 
 GENERATED, BUILD = ROOT / "build/release/cython/phantomdb", ROOT / "build/fuzz"
-PARSERS = {
-    "query/_ext/text": "containers json_fractions json_parsing json_text",
-    "files/_ext": "csv_records",
-    "frontends/graphql/_ext": "graphql_text",
-    "frontends/sql/_ext": "sql_text",
-    "query/library/_ext/text_search": "analyzer parser ranks tsquery tsvector word_cache",
-    "query/library/_ext/values": "hstore_text usual_ranges",
-    "core/_ext/codec": "document scalars",
-    "query/_ext/wire": "field_reader",
-    "frontends/postgres/_ext": "conversing fast_queries",
-    "protocol/_ext": "messagepack zmtp",
-}
+PARSERS = (  # the extensions that have one
+    "query/_ext/text",
+    "files/_ext",
+    "frontends/graphql/_ext",
+    "frontends/sql/_ext",
+    "query/library/_ext/text_search",
+    "query/library/_ext/values",
+    "core/_ext/codec",
+    "query/_ext/wire",
+    "frontends/postgres/_ext",
+    "protocol/_ext",
+)
 FLAGS = "-shared -fPIC -O1 -gline-tables-only -w -fno-strict-aliasing -fwrapv -fsanitize=address,fuzzer-no-link".split()
 PROGRAM = """
 import sys, atheris
@@ -47,14 +47,15 @@ def build() -> None:
     package = BUILD / "lib/phantomdb"
     shutil.rmtree(package, ignore_errors=True)
     shutil.copytree(ROOT / "phantomdb", package)
-    for folder, names in PARSERS.items():
-        headers = [f"-I{path}" for path in (sysconfig.get_path("include"), package / "core/_ext/support")]
-        for name in names.split():
-            source, built = GENERATED / folder / f"{name}.c", BUILD / (name + sysconfig.get_config_var("EXT_SUFFIX"))
-            if not built.exists() or built.stat().st_mtime < source.stat().st_mtime:
-                print(f"   instrumenting {name}", flush=True)
-                subprocess.run(["clang", *FLAGS, *headers, f"-I{package / folder}", source, "-o", built], check=True)
-            shutil.copy(built, package / folder)
+    headers = [f"-I{path}" for path in (sysconfig.get_path("include"), package / "core/_ext/support")]
+    for folder in PARSERS:
+        source = GENERATED / folder / "__init__.c"
+        built = BUILD / "extensions" / folder / f"__init__{sysconfig.get_config_var('EXT_SUFFIX')}"
+        if not built.exists() or built.stat().st_mtime < source.stat().st_mtime:
+            print(f"   instrumenting {folder}", flush=True)
+            built.parent.mkdir(parents=True, exist_ok=True)
+            subprocess.run(["clang", *FLAGS, *headers, f"-I{package / folder}", source, "-o", built], check=True)
+        shutil.copy(built, package / folder)
 
 
 def fuzz(name: str, seconds: int) -> bool:
