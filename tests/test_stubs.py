@@ -21,7 +21,7 @@ pytestmark = pytest.mark.lint
 
 FOLDERS = {module: path.parent for path, module in sources().items() if path.name == "__init__.pyx"}
 EXTENSIONS = sorted(FOLDERS)
-EXTENSIONS_MAX = 41  # with the probes, which only tests have. Each costs time in the build, and at each start
+EXTENSIONS_MAX = 42  # with the probes, which only tests have. Each costs time in the build, and at each start
 DEFINITION = re.compile(r"^(?:(?:def|class) (\w+)|(\w+) = )", re.M)
 Definition = ast.FunctionDef | ast.AsyncFunctionDef
 

@@ -24,7 +24,7 @@ cdef int compare_pairs(const void *one, const void *other) noexcept nogil:
     return compare_keys(a + HEAD_BYTES, get_u32(a), b + HEAD_BYTES, get_u32(b))
 
 
-cdef bytes key_of(const char *pair):
+cdef bytes key_of_pair(const char *pair):
     return PyBytes_FromStringAndSize(pair + HEAD_BYTES, get_u32(pair))
 
 
@@ -80,7 +80,7 @@ cdef class PackedPairs:
         if self.count == 0:
             raise ValueError("there are no pairs")
         if self.is_ordered:
-            return key_of(p), key_of(p + self.last)
+            return key_of_pair(p), key_of_pair(p + self.last)
         if self.order == NULL:
             self.order = <const char **> malloc(self.count * sizeof(char *))
             if self.order == NULL:
@@ -90,7 +90,7 @@ cdef class PackedPairs:
                     self.order[i] = p
                     p += pair_size(p)
                 qsort(self.order, self.count, sizeof(char *), compare_pairs)
-        return key_of(self.order[0]), key_of(self.order[self.count - 1])
+        return key_of_pair(self.order[0]), key_of_pair(self.order[self.count - 1])
 
     def take(self, size_t size):
         cdef Buffer chunk
@@ -142,7 +142,7 @@ cdef class UnpackedPairs:
         if left < HEAD_BYTES or left < pair_size(pair):
             raise ValueError("a chunk of pairs is cut off")
         self.offset += pair_size(pair)
-        return key_of(pair), PyBytes_FromStringAndSize(pair + HEAD_BYTES + get_u32(pair), get_u32(pair + 4))
+        return key_of_pair(pair), PyBytes_FromStringAndSize(pair + HEAD_BYTES + get_u32(pair), get_u32(pair + 4))
 
 
 @cython.final

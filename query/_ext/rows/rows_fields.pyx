@@ -13,7 +13,7 @@ cdef enum:
     CATALOG_PREFIX = 0x63            # query/catalog/keys.py has the same
 
 
-cdef inline bint has_all(set known, frozenset relations) except -1:
+cdef inline bint knows_all(set known, frozenset relations) except -1:
     for relation in relations:
         if relation not in known:
             return False
@@ -130,7 +130,7 @@ cdef class RowsFields:
         if locks_fences and not writes:
             return 0
         locks_fences = locks_fences and not self.trusts_locks
-        if locks_fences and has_all(self.fenced, relations):
+        if locks_fences and knows_all(self.fenced, relations):
             return 0
         core.require_open()
         for key in keys:

@@ -60,7 +60,7 @@ cdef object in_window_order(_Window window, object items, bint is_as_given):
 def _computed(list windows not None, items):
     """The items, each with one more result for each of the windows, which have the same partitions and order."""
     cdef _Window window = windows[0]
-    cdef _Rows rows = _Rows()
+    cdef _PartitionItems rows = _PartitionItems()
     cdef list keys = [None] * len(window.keys), last = keys[:], values
     cdef Py_ssize_t equal_count = 0, position
     for item in chain(items, (None,)):
@@ -72,7 +72,7 @@ def _computed(list windows not None, items):
             values = [iter(_Partition(one, rows).values()) for one in windows]
             for position in range(rows.size):
                 yield with_results(rows.items.at(position), values)
-            rows, values = _Rows(), None
+            rows, values = _PartitionItems(), None
         if item is not None:
             rows.append(item, equal_count < len(keys))
 
@@ -134,7 +134,7 @@ cdef class _Window:
 
 
 @cython.final
-cdef class _Rows:
+cdef class _PartitionItems:
     """The items of one partition."""
 
     cdef Spool items
@@ -165,7 +165,7 @@ cdef class _Partition:
     cdef Spool compared
     cdef Py_ssize_t first_value, values_end
 
-    def __cinit__(self, _Window window not None, _Rows rows not None):
+    def __cinit__(self, _Window window not None, _PartitionItems rows not None):
         self.window, self.items, self.groups, self.starts = window, rows.items, rows.groups, rows.starts
         self.size = rows.size
 
