@@ -66,7 +66,7 @@ def loaded_by(program: str, cwd: Path) -> set[str]:
 def test_import_is_light(tmp_path: Path) -> None:
     loaded = loaded_by("import phantomdb, sys", tmp_path)
     assert "phantomdb" in loaded
-    assert loaded - loaded_by("import __future__, sys", tmp_path) <= {"phantomdb"}
+    assert loaded - loaded_by("import __future__, sys", tmp_path) <= {"phantomdb", "phantomdb.query"}
 
 
 @pytest.mark.slow

@@ -41,7 +41,9 @@ from graphql import (
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.frontends.graphql._ext import (
+from phantomdb.plugin import own_value, own_values
+
+from ._ext import (
     ComputedLiteral,
     ConstantLiteral,
     InputShape,
@@ -56,8 +58,6 @@ from phantomdb.frontends.graphql._ext import (
     VariablesReader,
     evaluate,
 )
-from phantomdb.plugin import own_value, own_values
-
 from .errors import BAD_USER_INPUT, RequestError
 from .library import (
     VariableValues,

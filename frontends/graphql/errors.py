@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING
 
 from graphql import FieldNode, GraphQLError, GraphQLFormattedError
 
-from phantomdb.frontends.graphql._ext import NotFinite, NullValue
 from phantomdb.plugin import PhantomError, QueryError, budget_error, is_mistake, report_mistake
 
+from ._ext import NotFinite, NullValue
 from .violations import subject_of
 
 if TYPE_CHECKING:

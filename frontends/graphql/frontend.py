@@ -16,8 +16,6 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, cast
 import msgspec
 from graphql import GraphQLError, GraphQLFormattedError
 
-from phantomdb.frontends.graphql import _ext as json_writer
-from phantomdb.frontends.graphql._ext import ObjectShape, ValueShape
 from phantomdb.plugin import (
     AT_ONCE_ERRORS,
     BoundQuery,
@@ -38,6 +36,8 @@ from phantomdb.plugin import (
     with_work_limit,
 )
 
+from . import _ext as json_writer
+from ._ext import ObjectShape, ValueShape
 from .brief import RESPONSE_BYTES_MAX, TEXT_CHARACTERS_MAX, VARIABLES_BYTES_MAX
 from .cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from .coercion import own_inputs

@@ -46,9 +46,9 @@ from graphql import (
     visit,
 )
 
-from phantomdb.frontends.graphql import _ext as graphql_text
 from phantomdb.plugin import BIGINT, NUMERIC, Bounded, Place, Table, read_fraction
 
+from . import _ext as graphql_text
 from .errors import RequestError
 from .operations import NODE_BYTES, Operation, operations_of
 from .schema.builder import Schema

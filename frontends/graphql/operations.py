@@ -26,9 +26,9 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext import ConstantShape, JsonShape, ObjectShape, structure_of
 from phantomdb.plugin import Bounded, PhantomError, RunCounter
 
+from ._ext import ConstantShape, JsonShape, ObjectShape, structure_of
 from .brief import FIELDS_MAX
 from .coercion import Variables, own_inputs, with_coerced
 from .errors import (

@@ -27,9 +27,9 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext import ConvertedShape
 from phantomdb.plugin import INT, Kind
 
+from .._ext import ConvertedShape
 from ..planning.calls import Origin
 from ..planning.compiler import (
     SCHEMA_FIELD,

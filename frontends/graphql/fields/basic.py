@@ -21,9 +21,9 @@ from functools import partial
 from graphql import FieldNode, GraphQLError
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext import ConstantShape, ConvertedShape, JsonShape
 from phantomdb.plugin import BIGINT, DOUBLE, INT, JSON_TEXT, Builder, Kind, plan
 
+from .._ext import ConstantShape, ConvertedShape, JsonShape
 from ..planning.calls import Origin, ResultSource, result_of, rows_call, value_call
 from ..planning.compiler import (
     WHOLE_ROW,

@@ -29,8 +29,10 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql import _ext as json_writer
-from phantomdb.frontends.graphql._ext import (
+from phantomdb.plugin import BIGINT, BOOL, FeatureNotSupported, FieldMismatch, Kind, Type, plan
+
+from .. import _ext as json_writer
+from .._ext import (
     ConstantShape,
     ConvertedShape,
     JsonShape,
@@ -38,8 +40,6 @@ from phantomdb.frontends.graphql._ext import (
     ObjectShape,
     ValueShape,
 )
-from phantomdb.plugin import BIGINT, BOOL, FeatureNotSupported, FieldMismatch, Kind, Type, plan
-
 from ..library import scalar_type
 from ..planning.calls import Origin
 from ..planning.compiler import (

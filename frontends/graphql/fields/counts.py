@@ -6,9 +6,8 @@ from collections.abc import Sequence
 
 from graphql import FieldNode, GraphQLField, GraphQLInt, GraphQLNonNull, GraphQLObjectType
 
-from phantomdb.frontends.graphql import _ext as json_writer
-from phantomdb.frontends.graphql._ext import ConstantShape, JsonShape, ObjectShape, ValueShape
-
+from .. import _ext as json_writer
+from .._ext import ConstantShape, JsonShape, ObjectShape, ValueShape
 from ..planning.compiler import WHOLE_ROW, Compiler
 
 COUNT_TYPE = GraphQLObjectType(

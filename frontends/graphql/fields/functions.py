@@ -14,9 +14,9 @@ from typing import Any
 from graphql import FieldNode, GraphQLArgument, GraphQLBoolean, GraphQLField, GraphQLInt, GraphQLList, GraphQLNonNull
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext import ConstantShape, ConvertedShape, JsonShape
 from phantomdb.plugin import BIGINT, plan
 
+from .._ext import ConstantShape, ConvertedShape, JsonShape
 from ..planning.calls import ResultSource, ReturnedSource, rows_call, value_call
 from ..planning.compiler import (
     SCHEMA_FIELD,

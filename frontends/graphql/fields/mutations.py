@@ -32,10 +32,10 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql import _ext as json_writer
-from phantomdb.frontends.graphql._ext import JsonShape, ValueShape
 from phantomdb.plugin import BYTES, InsufficientPrivilege, array, plan
 
+from .. import _ext as json_writer
+from .._ext import JsonShape, ValueShape
 from ..coercion import ArgumentsReader, arguments_reader
 from ..library import VariableValues, argument
 from ..limits import WRITE_FEWER

@@ -20,10 +20,10 @@ from graphql import (
     GraphQLNonNull,
 )
 
-from phantomdb.frontends.graphql import _ext as json_writer
-from phantomdb.frontends.graphql._ext import ValueShape
 from phantomdb.plugin import plan
 
+from .. import _ext as json_writer
+from .._ext import ValueShape
 from ..planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,

@@ -16,9 +16,9 @@ from typing import Any
 from graphql import FieldNode, GraphQLError, GraphQLField, GraphQLObjectType
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext import ConstantShape, ConvertedShape, JsonShape, ObjectShape
 from phantomdb.plugin import JSON_NULL
 
+from .._ext import ConstantShape, ConvertedShape, JsonShape, ObjectShape
 from ..errors import OTHER_TYPE
 from ..planning.compiler import (
     SCHEMA_FIELD,

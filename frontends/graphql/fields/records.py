@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from graphql import FieldNode, GraphQLField, GraphQLList, GraphQLNonNull, GraphQLOutputType
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext import ConvertedShape, ListShape
 from phantomdb.plugin import plan
 
+from .._ext import ConvertedShape, ListShape
 from ..planning.compiler import (
     SCHEMA_FIELD,
     WHOLE_ROW,

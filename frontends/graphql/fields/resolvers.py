@@ -26,9 +26,9 @@ from graphql import FieldNode, GraphQLArgument, GraphQLError, GraphQLField
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.frontends.graphql._ext import ConvertedShape, JsonShape
 from phantomdb.plugin import python_rows
 
+from .._ext import ConvertedShape, JsonShape
 from ..coercion import ArgumentsReader, arguments_reader
 from ..library import argument
 from ..planning.compiler import (

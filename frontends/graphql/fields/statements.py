@@ -14,7 +14,6 @@ from collections.abc import Mapping, Sequence
 from graphql import FieldNode
 from msgspec import Struct
 
-from phantomdb.frontends.graphql._ext import JsonShape
 from phantomdb.plugin import (
     Builder,
     Composite,
@@ -28,6 +27,7 @@ from phantomdb.plugin import (
     service,
 )
 
+from .._ext import JsonShape
 from ..coercion import ArgumentsReader
 from ..library import VariableValues
 from ..limits import WRITE_FEWER, Meter

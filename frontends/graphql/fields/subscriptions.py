@@ -32,8 +32,10 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql import _ext as json_writer
-from phantomdb.frontends.graphql._ext import (
+from phantomdb.plugin import BIGINT, HIDDEN, JSON, FeatureNotSupported, LiveUpdate, Table, plan
+
+from .. import _ext as json_writer
+from .._ext import (
     ConstantShape,
     ConvertedShape,
     JsonShape,
@@ -41,8 +43,6 @@ from phantomdb.frontends.graphql._ext import (
     ObjectShape,
     ValueShape,
 )
-from phantomdb.plugin import BIGINT, HIDDEN, JSON, FeatureNotSupported, LiveUpdate, Table, plan
-
 from ..limits import TOO_MANY_ROWS
 from ..planning.calls import Origin
 from ..planning.compiler import (

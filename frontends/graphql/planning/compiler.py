@@ -46,9 +46,9 @@ from graphql import (
 )
 from msgspec import Struct, field
 
-from phantomdb.frontends.graphql._ext import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
 from phantomdb.plugin import ANY, BYTES, FLEXIBLE_KEY, TIMESTAMPTZ, Builder, Kind, Table, View, plan, service, view_rows
 
+from .._ext import ConstantShape, ConvertedShape, JsonShape, ListShape, ObjectShape
 from ..library import VariableValues, get_argument_values, get_directive_values
 from ..limits import READ_FEWER, Meter
 from ..schema.base import SchemaBase

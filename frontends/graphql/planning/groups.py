@@ -9,10 +9,10 @@ from typing import Any
 
 from graphql import FieldNode, GraphQLError, GraphQLObjectType, get_named_type
 
-from phantomdb.frontends.graphql import _ext as json_writer
-from phantomdb.frontends.graphql._ext import ConstantShape, ConvertedShape, JsonShape, ObjectShape, ValueShape
 from phantomdb.plugin import BOOL, DATE, NUMERIC, TEXT, TIMESTAMP, Kind, plan
 
+from .. import _ext as json_writer
+from .._ext import ConstantShape, ConvertedShape, JsonShape, ObjectShape, ValueShape
 from ..schema.aggregate_functions import result_type
 from ..schema.model import CONNECTIVES, Attribute, Entity, Relation
 from ..schema.scalars import loose_shape_of, shape_of

@@ -32,10 +32,10 @@ from graphql import (
     GraphQLString,
 )
 
-from phantomdb.frontends.graphql import _ext as json_writer
-from phantomdb.frontends.graphql._ext import ConstantShape, JsonShape, ListShape, ObjectShape, ValueShape
 from phantomdb.plugin import Enumeration, Interval, InvalidDefinition, Range, Type, Unfit
 
+from .. import _ext as json_writer
+from .._ext import ConstantShape, JsonShape, ListShape, ObjectShape, ValueShape
 from ..errors import UnfitValue
 from ..planning.compiler import WHOLE_ROW, Compiler, Run
 from ..schema.base import SchemaBase

@@ -8,8 +8,7 @@ from typing import cast
 
 from graphql import FieldNode, GraphQLNullableType, GraphQLObjectType, GraphQLUnionType
 
-from phantomdb.frontends.graphql._ext import ChoiceShape
-
+from .._ext import ChoiceShape
 from ..planning.compiler import Compiler, Run
 from ..schema.base import SchemaBase
 from .types import Named, Output, PythonType, mismatch

@@ -48,8 +48,6 @@ from graphql import (
 )
 from msgspec import Struct
 
-from phantomdb.frontends.graphql import _ext as json_writer
-from phantomdb.frontends.graphql._ext import ConvertedShape, JsonShape, ListShape, ValueShape
 from phantomdb.plugin import (
     BIGINT,
     BOOL,
@@ -80,6 +78,8 @@ from phantomdb.plugin import (
     read_fraction,
 )
 
+from .. import _ext as json_writer
+from .._ext import ConvertedShape, JsonShape, ListShape, ValueShape
 from ..errors import OTHER_TYPE
 from ..library import scalar_type
 

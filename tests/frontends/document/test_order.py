@@ -130,8 +130,8 @@ def test_core_decodes_bson_values_as_decimal_and_aware_datetime() -> None:
 def test_core_imports_bson_only_when_it_decodes_an_object_id() -> None:
     data = values.encode([ObjectId("0123456789abcdef01234567")])
     program = (
-        "import sys; from phantomdb.query import values; from phantomdb.core._ext.codec import document; "
-        f"assert 'bson' not in sys.modules; print(document.decode({data!r}))"
+        "import sys; from phantomdb.query import values; from phantomdb.core._ext import codec; "
+        f"assert 'bson' not in sys.modules; print(codec.decode({data!r}))"
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     assert done.stdout == "[ObjectId('0123456789abcdef01234567')]\n"

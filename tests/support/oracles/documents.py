@@ -105,7 +105,7 @@ def _has_element(items: list[object], scalar: object) -> bool:
     return any(not _is_container(item) and json_bytes(item) == key for item in items)
 
 
-def concatenate(a: object, b: object) -> dict[str, object] | list[object]:
+def concatenate_documents(a: object, b: object) -> dict[str, object] | list[object]:
     if isinstance(a, dict) and isinstance(b, dict):
         return a | b
     return [*(a if isinstance(a, list) else [inner(a)]), *(b if isinstance(b, list) else [inner(b)])]

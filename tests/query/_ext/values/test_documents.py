@@ -57,7 +57,7 @@ def test_operators(seed):
             ("with_path", one, steps, other, chance.choice(["set", "replace", "before", "after"])),
             ("without_nulls", one),
             ("contains", one, other),
-            ("concatenate", one, other),
+            ("concatenate_documents", one, other),
         ]:
             assert_same(getattr(documents, name), getattr(oracle, name), *arguments)
 
