@@ -1,5 +1,5 @@
 """The frontends that come with PhantomDB: text or requests in, a plan out; results in the shape the asker expects.
 
 Each is found and called like the plug-in of another package (docs/internals/adding-a-frontend.md). GraphQL imports
-`phantomdb.plugin` alone, as those do; the others also import from `phantomdb.query` and `phantomdb.core`.
+nothing but `phantomdb.plugin`. The others also import from query/ and core/, and none from cluster/ or the server.
 """

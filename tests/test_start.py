@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 # Of our modules: what opens a database, and what a statement without tables takes. Lower them when they fall.
-OPENING_MODULES_MAX, STATEMENT_MODULES_MAX = 130, 330
+OPENING_MODULES_MAX, STATEMENT_MODULES_MAX = 70, 250
 
 # They take longer to load than a statement to run, or bring such modules along.
 HEAVY = {

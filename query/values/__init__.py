@@ -79,6 +79,10 @@ class JsonNull:
     def __repr__(self) -> str:
         return "JSON_NULL"
 
+    def __reduce__(self) -> str:
+        """A singleton: a copy is the same object."""
+        return "JSON_NULL"
+
     def __bool__(self) -> bool:
         return False
 

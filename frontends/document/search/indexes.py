@@ -53,7 +53,7 @@ def _is_ready(indexes: list[Index], table: Table) -> bool:
 
 def _advice(table: Table, type_: str) -> str:
     if not table.is_flexible:
-        return f"a SQL table needs an index USING {_METHODS[type_]} over columns, without WHERE"
+        return f"a SQL table needs an index USING {_METHODS[type_]} over columns, without WHERE, and its name"
     return "create_index([(path, 'text')]) makes one" if type_ == TEXT else "create_search_index() makes one"
 
 

@@ -2,13 +2,14 @@
 
 from typing import Any
 
-from phantomdb.frontends.sql._ext.frames import FrameFields
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.routines.embedded import Plan
 from phantomdb.frontends.sql.routines.frame import Frame
 from phantomdb.query._ext.values import RowExpression
 from phantomdb.query.result import Result
 from phantomdb.query.values import Type
+
+from .frames import FrameFields
 
 class PlanFields:
     """One binding of a statement, for the catalog and the scope that the frame has now."""

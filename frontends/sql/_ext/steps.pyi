@@ -3,10 +3,11 @@
 from collections.abc import Callable, Iterable
 from typing import TypeAlias
 
-from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression, EmbeddedStatement
 from phantomdb.frontends.sql.routines.frame import Frame, Target
 from phantomdb.query.values import Type
+
+from .frames import RowDestination
 
 _Run: TypeAlias = Callable[[Frame], Jump | None]
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from phantomdb.protocol._ext.messagepack import Codec
+from .messagepack import Codec
 
 class Frames:
     """Parses what a peer sends, in pieces of any size. `total_bytes`: how many it has ever received."""

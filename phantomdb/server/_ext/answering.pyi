@@ -3,10 +3,11 @@
 import socket
 from collections.abc import Callable
 
-from phantomdb.server._ext.sending import Sender
 from phantomdb.server.node.hosting import NodeHost
 from phantomdb.server.node.mongo.peer import Conversation
 from phantomdb.server.node.server_state import ServerState
+
+from .sending import Sender
 
 WAITING_BYTES: int  # buffered from a client while its request runs
 

@@ -4,9 +4,10 @@ import socket
 
 from phantomdb.protocol._ext import Frames
 from phantomdb.protocol.curve import Channel
-from phantomdb.server._ext.answering import Answering
-from phantomdb.server._ext.sending import Sender
 from phantomdb.server.node.server_state import ServerState
+
+from .answering import Answering
+from .sending import Sender
 
 DATA: bytes
 """The kind of a frame that has bytes of the client, or for it."""

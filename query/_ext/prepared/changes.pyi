@@ -4,11 +4,12 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.query._ext.prepared.statements import Change
 from phantomdb.query._ext.rows.writing import RowChange
 from phantomdb.query._ext.values import ParameterTypes, RowExpression
 from phantomdb.query.execution.plan_cache import PreparedQuery
 from phantomdb.query.tables.rows import RowTransaction
+
+from .statements import Change
 
 _Row: TypeAlias = tuple[Any, ...]
 _Shape: TypeAlias = Callable[[Iterable[_Row], _Row], Iterable[_Row]]

@@ -3,8 +3,9 @@
 from collections.abc import Callable, Iterable
 from typing import final
 
-from phantomdb.query._ext.rows.row_operators import Operator
 from phantomdb.query._ext.values import RowExpression
+
+from .row_operators import Operator
 
 @final
 class BestRows(Operator):

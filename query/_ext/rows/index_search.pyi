@@ -5,10 +5,11 @@ from typing import final
 
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.query._ext.rows.row_operators import Operator
-from phantomdb.query._ext.rows.row_reader import RowReader
 from phantomdb.query._ext.values import RowExpression
 from phantomdb.query.indexes.groups import Group
+
+from .row_operators import Operator
+from .row_reader import RowReader
 
 @final
 class EntryReader:

@@ -5,7 +5,8 @@ from typing import final
 
 from phantomdb.core._ext.codec import KeyCodec
 from phantomdb.core._ext.storage.engine import Scan
-from phantomdb.query._ext.rows.row_format import RowFormat
+
+from .row_format import RowFormat
 
 @final
 class LookupColumn:

@@ -4,7 +4,8 @@ from collections.abc import Callable
 from typing import final
 
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.query._ext.rows.row_operators import Operator
+
+from .row_operators import Operator
 
 @final
 class PastRows(Operator):

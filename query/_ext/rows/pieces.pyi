@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Protocol, TypeVar, final
 
-from phantomdb.query._ext.rows.index_search import EntryReader
+from .index_search import EntryReader
 
 class _Piece(Protocol):
     @property

@@ -4,12 +4,13 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.query._ext.rows.change_counts import ChangeCounts
-from phantomdb.query._ext.rows.row_operators import RowProgram
 from phantomdb.query._ext.values import EvaluationContext
 from phantomdb.query.executors.rows.executor import RowPlan
 from phantomdb.query.planning.variants import Deciding
 from phantomdb.query.tables.rows import RowTransaction
+
+from .change_counts import ChangeCounts
+from .row_operators import RowProgram
 
 _Consume: TypeAlias = Callable[[Iterable[tuple[Any, ...]]], object]  # takes the rows while they are computed
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import final
 
-from phantomdb.query._ext.rows.row_operators import Operator
+from .row_operators import Operator
 
 @final
 class RankedRounds(Operator):

@@ -3,8 +3,9 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final
 
-from phantomdb.query._ext.rows.row_operators import Operator
 from phantomdb.query._ext.values import RowExpression
+
+from .row_operators import Operator
 
 # What an aggregate does with the values of a group.
 COUNT_ROWS: Final[int]  # how many rows

@@ -5,9 +5,10 @@ from typing import Any
 
 from phantomdb.core._ext.codec import KeyCodec
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.query._ext.rows.row_operators import Operator
-from phantomdb.query._ext.rows.row_reader import RowReader
 from phantomdb.query._ext.values import RowExpression
+
+from .row_operators import Operator
+from .row_reader import RowReader
 
 class PointRead(Operator):
     """The row of a table whose key has the values of `key`, at `base` of the frame, if all `tests` are true.

@@ -3,10 +3,11 @@
 from collections.abc import Callable
 from typing import ParamSpec, TypeVar
 
-from phantomdb.query._ext.state.statement_statistics import BackendFields
 from phantomdb.query.activity.history import History, Watched
 from phantomdb.query.activity.messages import Report
 from phantomdb.query.support.cancellation import Cancellation
+
+from .statement_statistics import BackendFields
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")

@@ -4,8 +4,9 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any, TypeAlias
 
-from phantomdb.query._ext.values.row_expressions import RowExpression
 from phantomdb.query.types import Type
+
+from .row_expressions import RowExpression
 
 _Root: TypeAlias = Callable[[Decimal, int], Decimal]
 

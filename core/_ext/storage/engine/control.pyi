@@ -2,10 +2,11 @@
 
 from typing import Any, Final, Self, final
 
-from phantomdb.core._ext.storage.engine.engine import Engine
 from phantomdb.core._ext.storage.memtable import MemtableHandle
 from phantomdb.core._ext.storage.sstable import TableCacheHandle, TableHandle
 from phantomdb.core._ext.storage.tree import ValueLogHandle
+
+from .engine import Engine
 
 FLUSH: Final[int]
 """Work flag: an immutable memtable waits."""

@@ -3,7 +3,7 @@
 from collections.abc import Container
 from typing import Self, TypeAlias
 
-from phantomdb.core._ext.storage.engine.engine import Engine
+from .engine import Engine
 
 _Change: TypeAlias = tuple[bytes, bytes | None, bytes | None]
 

@@ -5,8 +5,8 @@ from typing import Self, TypeAlias
 
 from typing_extensions import Buffer
 
-from phantomdb.core._ext.storage.engine.engine import Engine
-from phantomdb.core._ext.storage.engine.scan import Scan
+from .engine import Engine
+from .scan import Scan
 
 _Pairs: TypeAlias = Mapping[bytes, Buffer | None] | Iterable[tuple[Buffer, Buffer | None]]
 

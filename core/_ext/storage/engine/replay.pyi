@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from phantomdb.core._ext.storage.engine.engine import Engine
+from .engine import Engine
 
 def recover(engine: Engine, first_segment: int, flushed_ts: Iterable[int], segment_bytes: int) -> list[int]:
     """Replays the log from `first_segment` on and opens it for writing. Returns the value files that it points into."""

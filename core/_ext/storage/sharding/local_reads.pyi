@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable
 from typing import Literal, Protocol, Self, TypeVar, final
 
-from phantomdb.core._ext.storage.sharding.placer import Placer
+from .placer import Placer
 
 _Range = TypeVar("_Range", bound=tuple[bytes, bytes, bool])
 _Fetchers = list[Callable[[], bytes]]

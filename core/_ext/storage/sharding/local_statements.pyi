@@ -3,11 +3,12 @@
 from typing import Protocol, Self, final
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.sharding.leading import LeadingEngine
-from phantomdb.core._ext.storage.sharding.placer import Placer, SmallCommit, SmallStatement
 from phantomdb.core._ext.storage.transactions import TransactionCore
 from phantomdb.core.storage.sharding.remote_intents import RemoteIntents
 from phantomdb.core.storage.sharding.router import Router
+
+from .leading import LeadingEngine
+from .placer import Placer, SmallCommit, SmallStatement
 
 class _Routing(Protocol):
     router: Router

@@ -3,8 +3,9 @@
 from typing import Protocol, Self, final
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.sharding.leading import Checks
-from phantomdb.core._ext.storage.sharding.placement import Rule
+
+from .leading import Checks
+from .placement import Rule
 
 class _Rules(Protocol):
     def of(self, number: int, snapshot: int) -> Rule | None: ...

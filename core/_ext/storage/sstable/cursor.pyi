@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 from typing import final
 
-from phantomdb.core._ext.storage.sstable.table import TableHandle
+from .table import TableHandle
 
 _Entry = tuple[bytes, int, int, bytes]
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from phantomdb.core._ext.storage.sstable.table import TableHandle
+from .table import TableHandle
 
 def replaced_bytes(table: TableHandle, timestamps: Sequence[int]) -> list[tuple[int, int]]:
     """For each of the ascending timestamps, the bytes of the versions that a commit after it has made obsolete, as

@@ -4,8 +4,9 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import final
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.storage.tree import TableProperties
+
+from .transaction import TransactionCore
 
 @final
 class IngestWriter:

@@ -1,10 +1,11 @@
 """The beginning and the end of a KeyTransaction (core/storage/transactions.py), which every transaction passes."""
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.storage.locks.holder import LockHolder
 from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.transactions import Isolation
+
+from .transaction import TransactionCore
 
 class KeyTransactionFields:
     """The base of KeyTransaction. One that is dropped while it is open is rolled back."""

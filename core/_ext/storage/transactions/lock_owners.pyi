@@ -2,10 +2,11 @@
 
 from typing import Final
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.storage.locks.holder import Obstacle, RowLock
 from phantomdb.core.storage.locks.modes import Mode, Target
 from phantomdb.core.storage.locks.table import Locks
+
+from .transaction import TransactionCore
 
 LOCK_TIMEOUT_S: Final[float]
 

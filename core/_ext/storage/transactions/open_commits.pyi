@@ -1,4 +1,4 @@
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from .transaction import TransactionCore
 
 def log_commit(core: TransactionCore) -> tuple[int, int] | None:
     """TransactionCore.begin_commit(), but the transaction stays open. None: it is large, has parts on other nodes,

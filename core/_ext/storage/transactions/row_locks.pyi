@@ -1,7 +1,7 @@
 """The locks that a transaction asks for, and the way back to a savepoint. Keys are internal ones. `number`: by which
 others know the transaction."""
 
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from .transaction import TransactionCore
 
 def lock_key(core: TransactionCore, number: int, key: bytes, row_mode: int) -> int:
     """Locks a key. Returns 0 if the transaction has the lock now, and otherwise the number of a transaction that is in

@@ -1,7 +1,8 @@
 from collections.abc import Sequence
 
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+
+from .transaction import TransactionCore
 
 class Speculation:
     """The commits on which one result depends before they are durable. Nobody may learn the result before settle()."""

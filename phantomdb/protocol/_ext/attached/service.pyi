@@ -4,8 +4,9 @@ from collections.abc import Callable, Iterable
 from typing import Self, TypeVar, final
 
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.protocol._ext.attached.holders import Holders
-from phantomdb.protocol._ext.attached.sharing import SharingEngine
+
+from .holders import Holders
+from .sharing import SharingEngine
 
 _T = TypeVar("_T")
 

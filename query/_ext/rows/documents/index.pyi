@@ -4,7 +4,8 @@ from collections.abc import Sequence
 from typing import Self
 
 from phantomdb.core._ext.codec import KeyCodec
-from phantomdb.query._ext.rows.documents.matcher import Matcher
+
+from .matcher import Matcher
 
 class DocumentIndex:
     """An index over paths; `paths`: the names of each, none for the _id. `predicate`: of a partial one."""

@@ -6,7 +6,8 @@ from typing import Any, Final, Self
 from phantomdb.core._ext.codec import KeyCodec
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.query._ext.rows.documents.index import DocumentIndex
+
+from .index import DocumentIndex
 
 STALE: Final[object]
 COUNT: Final[int]

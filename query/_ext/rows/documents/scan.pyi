@@ -5,9 +5,10 @@ from typing import Any, Self
 
 from phantomdb.core._ext.codec import KeyCodec
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.query._ext.rows.documents.groups import Grouping
-from phantomdb.query._ext.rows.documents.matcher import Matcher
-from phantomdb.query._ext.rows.documents.rows import DocumentRows
+
+from .groups import Grouping
+from .matcher import Matcher
+from .rows import DocumentRows
 
 class DocumentScan:
     """The matching documents of some ranges, a few at a time, as the transaction sees them when a range begins.

@@ -3,7 +3,7 @@
 from collections.abc import Hashable, Iterator
 from typing import Generic, TypeVar, final
 
-from phantomdb.query._ext.rows.spilling.holding import Holding
+from .holding import Holding
 
 _K = TypeVar("_K", bound=Hashable)
 _T = TypeVar("_T")

@@ -3,8 +3,9 @@
 from collections.abc import Iterator
 from typing import Generic, TypeVar, final
 
-from phantomdb.query._ext.rows.spilling.holding import Holding
 from phantomdb.query.memory_account import Claim
+
+from .holding import Holding
 
 _T = TypeVar("_T")
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Generic, TypeVar, final
 
-from phantomdb.query._ext.rows.spilling.holding import Holding
+from .holding import Holding
 
 _T = TypeVar("_T")
 

@@ -3,9 +3,10 @@
 from collections.abc import Iterable
 from typing import TypeVar
 
-from phantomdb.query._ext.rows.writing.row_writer import RowWriter
-from phantomdb.query._ext.rows.writing.write_rules import Operation
 from phantomdb.query.tables.serials import SerialsAhead
+
+from .row_writer import RowWriter
+from .write_rules import Operation
 
 BATCH_ROWS: int  # for a list of no more rows, with_keys_ahead() has done its work when it returns
 _R = TypeVar("_R", bound=tuple[object, ...])

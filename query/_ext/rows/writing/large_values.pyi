@@ -3,7 +3,8 @@
 from collections.abc import Callable, Iterable, Iterator
 
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.query._ext.rows.writing.write_rules import RowRules
+
+from .write_rules import RowRules
 
 def separated(
     core: TransactionCore,

@@ -4,12 +4,13 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.query._ext.rows.writing.row_writer import RowWriter, Unfinished
-from phantomdb.query._ext.rows.writing.write_rules import Operation
 from phantomdb.query._ext.values import RowExpression
 from phantomdb.query.catalog.sequences import SequenceStore
 from phantomdb.query.tables.rows import RowTransaction
 from phantomdb.query.values import Value
+
+from .row_writer import RowWriter, Unfinished
+from .write_rules import Operation
 
 _Row: TypeAlias = tuple[Any, ...]
 

@@ -4,11 +4,12 @@ from collections.abc import Iterable
 from typing import Any
 
 from phantomdb.core._ext.storage.transactions import TransactionCore
-from phantomdb.query._ext.rows.writing.write_rules import IndexRule, Operation
 from phantomdb.query.catalog.sequences import SequenceStore
 from phantomdb.query.indexes.keys import Row
 from phantomdb.query.tables.rows import RowTransaction
 from phantomdb.query.tables.rules import TableRules
+
+from .write_rules import IndexRule, Operation
 
 class Unfinished:
     """What the writers of a statement leave for its end."""

@@ -1,6 +1,6 @@
 """The work that is possible only after all row changes of a statement."""
 
-from phantomdb.query._ext.rows.writing.row_writer import RowWriter, Unfinished
+from .row_writer import RowWriter, Unfinished
 
 def has_work(unfinished: Unfinished) -> bool:
     """Whether a writer has left anything for finish()."""

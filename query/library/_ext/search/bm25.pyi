@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator
 from typing import Self, final
 
-from phantomdb.query.library._ext.search.row_sets import Rows
+from .row_sets import Rows
 
 @final
 class ScoredTerm:

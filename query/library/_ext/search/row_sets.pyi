@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import final
 
-from phantomdb.query.library._ext.search.postings import Postings
+from .postings import Postings
 
 @final
 class Rows:

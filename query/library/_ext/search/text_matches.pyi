@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from phantomdb.query.library._ext.search.row_sets import Rows
+from .row_sets import Rows
 
 def matching_rows(
     stored: bytes, rows_with: Callable[[bytes, int, bool], Rows], check: Callable[[], None] | None

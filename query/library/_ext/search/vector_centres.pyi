@@ -2,7 +2,7 @@
 
 from typing import Self, final
 
-from phantomdb.query.library._ext.search.vector_codes import Codec
+from .vector_codes import Codec
 
 @final
 class Centres:

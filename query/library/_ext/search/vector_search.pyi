@@ -2,8 +2,8 @@
 
 from typing import Self, final
 
-from phantomdb.query.library._ext.search.vector_centres import Centres
-from phantomdb.query.library._ext.search.vector_codes import Codec, Piece
+from .vector_centres import Centres
+from .vector_codes import Codec, Piece
 
 @final
 class Candidates:
