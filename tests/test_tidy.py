@@ -117,7 +117,7 @@ def exception_clauses(path: Path, text: str) -> Iterator[Problem]:
 
 NO_EXEC = "no eval, no exec"
 BANNED = {
-    r"^\s*(?:from|c?import|from\s+\S+\s+c?import)\s+(?:core|query|frontends|cluster)\b": "import it as phantomdb.<name>",
+    r"^\s*(?:from|c?import|from\s+\S+\s+c?import)\s+(?:core|query|frontends|cluster)\b": "import phantomdb.<name>",
     r"^\s*(?:import|from)\s+(?:c?pickle|marshal|shelve)\b": "nothing read from disk or wire is ever executed",
     r"(?<![\w.])(?:eval|exec)\(": NO_EXEC,
     r"(?<![\w.])goto\b\s+\w": "no goto",

@@ -113,7 +113,7 @@ class SessionState(SessionFields):
         self._database = database  # keeps it open
         self.engine = engine = database.queries
         self._tables = engine.tables
-        self.name = name
+        self.name: str = name
         self.cancellation: Cancellation | None = None  # of the statement that runs
         self.within: Cancellation | None = None  # of the request that the statements belong to
         self.repetition: Repetition | None = None  # of the innermost statement that may run again

@@ -52,7 +52,7 @@ from phantomdb.query.values.field_values import field_reader
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.engine import Snapshot
     from phantomdb.core._ext.storage.transactions import TransactionKeySpace
-    from phantomdb.query._ext.rows import _Source as RowSource
+    from phantomdb.query._ext.rows import LargeValueSource as RowSource
     from phantomdb.query._ext.rows.documents import DocumentRows
     from phantomdb.query.tables.collections import CollectionRules
 

@@ -6,7 +6,7 @@ from typing import Self, TypeAlias, final
 from phantomdb.core._ext.storage.engine import Engine, Scan, Snapshot
 from phantomdb.core._ext.storage.transactions import TransactionCore, TransactionKeySpace, TransactionScan
 
-_Source: TypeAlias = TransactionCore | TransactionKeySpace | TransactionScan | Scan | Snapshot
+LargeValueSource: TypeAlias = TransactionCore | TransactionKeySpace | TransactionScan | Scan | Snapshot
 
 def tag_count(stored: bytes) -> int:
     """How many large values a stored row has."""
@@ -18,7 +18,7 @@ def stored_size(stored: bytes) -> int:
 class LargeValues:
     """Reads the large values of the rows that `source` has given. `snapshot`: at which an Engine has given them."""
 
-    def __new__(cls, source: _Source | Engine, snapshot: int = 0) -> Self: ...
+    def __new__(cls, source: LargeValueSource | Engine, snapshot: int = 0) -> Self: ...
     def record(self, key: bytes, stored: bytes, fields: Container[int] | None = None) -> bytes:
         """The record of the stored row at a whole key, with the large values of `fields` (None: of all), and NULL for
         the others. CorruptionError: a value is missing or damaged."""
