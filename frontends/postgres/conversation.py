@@ -83,8 +83,8 @@ class PostgresConversation(ConversationFields):
         assert self._backend is not None
         return Counterpart(self._backend, self._arrive, lambda: bool(self._received))
 
-    def begin_as_shadow(self, session: Session) -> None:
-        self._backend = self._login.as_shadow(session)
+    def begin_as_remote_session(self, session: Session) -> None:
+        self._backend = self._login.as_remote_session(session)
         self._backend.resume()
         self._backend.idle.since_s = math.inf
 

@@ -141,7 +141,7 @@ class Login:
         backend.ready()
         return backend
 
-    def as_shadow(self, session: Session) -> Backend:
+    def as_remote_session(self, session: Session) -> Backend:
         """Returns the backend of a session whose client has logged in at another node."""
         self.has_begun = session.reports_conflicts_early = True
         return Backend(self._host, self._output, session, {})

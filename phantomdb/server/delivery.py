@@ -1,7 +1,7 @@
 """How a request ends that was forwarded to another node or worker, and what may follow.
 
 The forwarders only carry bytes, and report a Delivery: cluster/relay.py and workers/forwarding.py for HTTP,
-node/shadows/ for PostgreSQL's protocol, node/mongo/ for MongoDB's.
+node/remote_sessions/ for PostgreSQL's protocol, node/mongo/ for MongoDB's.
 """
 
 from __future__ import annotations

@@ -69,7 +69,7 @@ class Backend(BackendRuns):
     tls: Tls | None = None  # None: the protocol does not tell
     trace_parent = ""  # the header of that name
     is_connected = False  # it is listed while it is idle, too
-    is_shadow = False  # its client is connected to another node, whose backend has the same number
+    is_remote_session = False  # its client is connected to another node, whose backend has the same number
     is_away = False  # the session is at another node for now, and is listed there
     end: Callable[[PhantomError], object] | None = None
     wake: Callable[[], None] | None = None
@@ -96,15 +96,15 @@ class Backend(BackendRuns):
         """Marks the backend as that of a client's connection, until close()."""
         self.protocol, self.address, self.end, self.is_connected = protocol, address or "", end, True
 
-    def become_shadow(self, number: int, started_s: float) -> None:
+    def become_remote_session(self, number: int, started_s: float) -> None:
         """Makes the backend stand for that of another node."""
         self.all.remove(self)
-        self.number, self.started_s, self.is_shadow, self.is_away = number, started_s, True, True
+        self.number, self.started_s, self.is_remote_session, self.is_away = number, started_s, True, True
         self.all.add(self)
 
     def require_own_node(self) -> None:
-        """Called before a file of the server is used. Raises FeatureNotSupported in a shadow, which has others."""
-        if self.is_shadow:
+        """Called before a file of the server is used. A remote session has other files: raises FeatureNotSupported."""
+        if self.is_remote_session:
             raise FeatureNotSupported(
                 "files of the server in a transaction that has gone to the node of its rows; use the file in the "
                 "transaction's first statement, or SET phantomdb.routing = off before it"

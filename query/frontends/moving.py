@@ -1,10 +1,10 @@
-"""What a server asks of a conversation whose session can go on at another node (server/node/shadows/).
+"""What a server asks of a conversation whose session can go on at another node (server/node/remote_sessions/).
 
-    home:     hand_over() ---- image, the client's bytes ---->  shadow:   take_over(), answers ...
+    gateway:  hand_over() ---- image, the client's bytes ---->  remote:   take_over(), answers ...
               take_over() <--- image, the last answer --------            hand_back()
 
 One of the two has the session at any time. An image has only what has changed since the last one between these two.
-Each answer in between says how far the session has come, so that the home can recover() if the shadow is lost.
+Each answer in between says how far the session has come, so that the gateway can recover() if the link is lost.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ MIDDLE, OUTSIDE, INSIDE = range(3)
 
 
 class Loss(NamedTuple):
-    """The client's bytes since the last request that a lost shadow has answered, and the state after that request."""
+    """The client's bytes since the last request that a lost remote session has answered, and the state after it."""
 
     unanswered: bytes
     in_transaction: bool
@@ -38,20 +38,21 @@ class Counterpart(Protocol):
         """Returns the image of the session, and ends its transaction here; None if it has to stay."""
 
     def hand_back(self) -> bytes | None:
-        """hand_over() for a shadow, after an answer: only between two transactions."""
+        """hand_over() for a remote session, after an answer: only between two transactions."""
 
     def take_over(self, image: bytes | None) -> None:
         """Has the conversation go on as the image says; with None, as the last one said. Raises CorruptionError."""
 
     def progress(self, answer: bytes, is_last: bool) -> tuple[int, bytes] | None:
-        """For a shadow that keeps the session: returns what the answer has reached, and an image, which is empty if
-        nothing has changed. None: the home could not go on from here. `is_last`: the conversation has returned it."""
+        """For a remote session that goes on: returns what the answer has reached, and an image, which is empty if
+        nothing has changed. None: the gateway could not go on from here. `is_last`: the conversation has returned the
+        answer."""
 
     def learn(self, image: bytes) -> None:
         """Takes an image of progress(). Raises CorruptionError."""
 
     def recover(self, loss: Loss) -> None:
-        """Has the conversation go on as the last image said, without the transaction that the shadow has had."""
+        """Has the conversation go on as the last image said, without the remote session's transaction."""
 
 
 @runtime_checkable
@@ -78,5 +79,5 @@ class MovingConversation(Protocol):
 
     def counterpart(self) -> Counterpart: ...
 
-    def begin_as_shadow(self, session: Session) -> None:
+    def begin_as_remote_session(self, session: Session) -> None:
         """Takes the place of a login."""

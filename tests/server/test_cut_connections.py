@@ -32,7 +32,7 @@ from phantomdb.server import ServerOptions
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.flight.port import FlightPort
 from phantomdb.server.node.calls import Calls
-from phantomdb.server.node.shadows.links import Links
+from phantomdb.server.node.remote_sessions.links import Links
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread, status
 from tests.support.cluster.tenants import http_of, lead_everywhere, tenants_at
 from tests.support.server.relays import Relay, Trap

@@ -44,7 +44,7 @@ class LinkEnd(Sender):
         """Passes DATA, and PROGRESS without an image, to the client that it is spliced to, and calls `pause(True)` if
         that has much to read. Other bodies go to `_take_frame(body)`."""
 
-class HomeEnd(Answering):
+class GatewayEnd(Answering):
     """The base of RoutedPeer. Before it answers at once it calls `_leave_at_once(data)`, unless the transaction stays
     here. That returns whether the session has left, or None if the bytes need a thread."""
 
@@ -52,7 +52,7 @@ class HomeEnd(Answering):
     def _splice(self, link: LinkEnd | None) -> None:
         """Has the client's bytes go straight to this link, unless earlier ones wait, and its DATA to the client."""
 
-class ShadowEnd(Answering):
+class RemoteEnd(Answering):
     """The base of LinkedPeer. It calls `_take_over()` before the first answer after a move, and `_put(answer)` with
     each answer."""
 

@@ -1,9 +1,10 @@
 """The way of a request whose session is at another node, and that of its answer.
 
-    client --> HomeEnd --> LinkEnd ====DATA====> ShadowEnd --> the conversation
-    client <-------------- LinkEnd <==PROGRESS== ShadowEnd <--'
+    client --> GatewayEnd --> LinkEnd ====DATA====> RemoteEnd --> the conversation
+    client <----------------- LinkEnd <==PROGRESS== RemoteEnd <--'
 
-These are the bases of the classes in phantomdb/server/node/shadows/, which move the session and take all other frames.
+These are the bases of the classes in phantomdb/server/node/remote_sessions/, which move the session and take all other
+frames.
 """
 cimport cython
 from cpython.bytearray cimport PyByteArray_GET_SIZE
@@ -66,7 +67,7 @@ cdef class Framing:
 
 cdef class LinkEnd(Sender):
     cdef Framing framing
-    cdef HomeEnd client              # while answers pass straight to it
+    cdef GatewayEnd client           # while answers pass straight to it
     cdef readonly Py_ssize_t sent_bytes
     cdef bytearray recent            # the last of these
     cdef Py_ssize_t answered_bytes
@@ -125,7 +126,7 @@ cdef class LinkEnd(Sender):
                 self.pause(True)
 
     cdef bytes answer_in(self, bytes body):
-        """Returns the bytes for the client, if the frame has nothing else for its home."""
+        """Returns the bytes for the client, if the frame has nothing else for its gateway."""
         cdef char *at = PyBytes_AS_STRING(body)
         if is_data(body):
             return body[1:]
@@ -135,7 +136,7 @@ cdef class LinkEnd(Sender):
         return body[REACHED_AT + 1:]
 
 
-cdef class HomeEnd(Answering):
+cdef class GatewayEnd(Answering):
     cdef public bint _is_sharded
     cdef LinkEnd spliced
 
@@ -170,7 +171,7 @@ cdef class HomeEnd(Answering):
         return Answering.take_at_once(self, data)
 
 
-cdef class ShadowEnd(Answering):
+cdef class RemoteEnd(Answering):
     cdef public Framing _framing
     cdef public bint _passes_data
     cdef public object _image

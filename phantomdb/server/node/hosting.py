@@ -70,7 +70,7 @@ class NodeHost:
         self._has_term = True  # False: the term of its last request is over
         self.has_locks_to_drop = False  # that has been found since the last drop_lost_locks()
         self._cut_short: Cancellation | None = None  # of the last request that the end of its term has cancelled
-        self.is_shadow = False  # its client is at another node
+        self.is_remote_session = False  # its client is at another node
         member = None if server.host is None else server.host.member
         # It is in there while a request runs in its term. One that still waits to be let in can run in the next.
         self._working: set[object] = set() if member is None else member.working
@@ -134,7 +134,7 @@ class NodeHost:
         """Makes it the session of this connection, and returns it."""
         self._session = self._dispatcher.session = session
         session.backend.connect(self._client.protocol, self._client.origin.address, self.end)
-        session.backend.wake, session.backend.tls = self._line.wake, None if self.is_shadow else self._tls
+        session.backend.wake, session.backend.tls = self._line.wake, None if self.is_remote_session else self._tls
         session.advisory_holder.on_loss = lambda: self.end(NotLeader(advisory.LOST))
         return session
 
@@ -151,7 +151,7 @@ class NodeHost:
         if host is None:
             return
         in_transaction = session is not None and session.in_transaction
-        term = host.require(in_transaction=in_transaction, defers_grant=in_transaction, is_taken=self.is_shadow)
+        term = host.require(in_transaction=in_transaction, defers_grant=in_transaction, is_taken=self.is_remote_session)
         if term is not self._dispatcher.term and term is not None:
             if session is not None and host.member is not None:
                 host.member.carry_over(session)

@@ -36,8 +36,8 @@ from phantomdb.server.node import gate
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import WirePeer
 from phantomdb.server.node.peer import Peer
+from phantomdb.server.node.remote_sessions.frames import MAGIC, MONGO_MAGIC
 from phantomdb.server.node.server_state import Noticing, ServerState
-from phantomdb.server.node.shadows.frames import MAGIC, MONGO_MAGIC
 
 if TYPE_CHECKING:
     import ssl
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from phantomdb.query.frontends.interfaces import WireFrontend
     from phantomdb.server.cluster.view import Host
     from phantomdb.server.keys import KeyRing
-    from phantomdb.server.node.shadows.links import Link, Links
+    from phantomdb.server.node.remote_sessions.links import Link, Links
 
 STRANGERS_MAX = 1000  # connections before hello; beyond that the oldest is closed
 GUESTS_MAX = 5000  # connections that stay without a login; the same
@@ -88,7 +88,7 @@ class NodeServer(ServerState, Rounds):
         self._peers: dict[int, Peer | WirePeer | Link | _Newcomer] = {}
         self._links: Links | None = None
         if host is not None and host.member is not None:
-            from phantomdb.server.node.shadows import links
+            from phantomdb.server.node.remote_sessions import links
 
             self._links = links.Links(self, host.member, self._add_link)
         self._thread: threading.Thread | None = None
@@ -314,12 +314,12 @@ class NodeServer(ServerState, Rounds):
         if hosted is None and not is_greeting(data):
             hosted = next((one for one in map(frontend, HOSTED) if one.recognizes(data)), None)
         if hosted is None and self._links is not None and data.startswith((MAGIC, MONGO_MAGIC)):
-            from phantomdb.server.node.mongo.shadow import WireShadow
-            from phantomdb.server.node.shadows.shadow import ShadowPeer
+            from phantomdb.server.node.mongo.remote_session import RemoteWirePeer
+            from phantomdb.server.node.remote_sessions.remote_session import RemoteSessionPeer
 
-            kind = ShadowPeer if data.startswith(MAGIC) else WireShadow
-            shadow = self._peers[number] = kind(self._links, newcomer.connection, newcomer.origin)
-            shadow.take_frames(data[len(MAGIC) :])
+            kind = RemoteSessionPeer if data.startswith(MAGIC) else RemoteWirePeer
+            remote = self._peers[number] = kind(self._links, newcomer.connection, newcomer.origin)
+            remote.take_frames(data[len(MAGIC) :])
         elif hosted is not None and len(data) < FIRST_BYTES:
             self._peers[number] = newcomer._replace(first=data)
         elif (
@@ -353,7 +353,7 @@ class NodeServer(ServerState, Rounds):
         """The peer for the protocol that these first bytes belong to."""
         connection, origin, is_encrypted = newcomer.connection, newcomer.origin, newcomer.is_encrypted
         if hosted is not None and self._links is not None:
-            from phantomdb.server.node.shadows.home import RoutedPeer
+            from phantomdb.server.node.remote_sessions.gateway import RoutedPeer
 
             return RoutedPeer(self._links, connection, origin, hosted)
         if hosted is not None:

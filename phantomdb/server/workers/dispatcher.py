@@ -21,8 +21,8 @@ from phantomdb.query.frontends.interfaces import HostedFrontend
 from phantomdb.query.plugins import frontend
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.server.node.loop import HOSTED, REST_S, STRANGERS_MAX
+from phantomdb.server.node.remote_sessions.frames import MAGIC, MONGO_MAGIC
 from phantomdb.server.node.server_state import STRANGER_S
-from phantomdb.server.node.shadows.frames import MAGIC, MONGO_MAGIC
 from phantomdb.server.workers.settings import NODE
 
 PEEKED_BYTES = 4096  # more than a driver's hello has

@@ -18,7 +18,7 @@ from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.frontends.document.sharding import hash_slot_in
 from phantomdb.server.cluster.relay import Relay
 from phantomdb.server.node import receipts
-from phantomdb.server.node.mongo.home import Home
+from phantomdb.server.node.mongo.gateway import Gateway
 from tests.support.cluster.lock_clients import lead_root
 from tests.support.cluster.servers import eventually, spread
 from tests.support.cluster.sharded_nodes import Cluster
@@ -70,7 +70,7 @@ def trips(events: Any, monkeypatch: pytest.MonkeyPatch) -> Trips:
     """Gives the steps for which a call waits, other than timestamp grants. Requests that are sent together are one
     step."""
     steps: list[str] = []
-    pass_command = Home.ask
+    pass_command = Gateway.ask
     read, prepare, send, pass_on = Coordinator.read, Coordinator._prepare, Requests.ask, Relay._ask
 
     def reading(self: Coordinator, requests: Any) -> Any:
@@ -86,7 +86,7 @@ def trips(events: Any, monkeypatch: pytest.MonkeyPatch) -> Trips:
     monkeypatch.setattr(Coordinator, "_prepare", lambda *given: (steps.append("prepare"), prepare(*given))[1])
     monkeypatch.setattr(Requests, "ask", sending)
     monkeypatch.setattr(Relay, "_ask", lambda *given: (steps.append("pass on"), pass_on(*given))[1])
-    monkeypatch.setattr(Home, "ask", lambda *given: (steps.append("pass on"), pass_command(*given))[1])
+    monkeypatch.setattr(Gateway, "ask", lambda *given: (steps.append("pass on"), pass_command(*given))[1])
 
     def of(call: Callable[[], object]) -> list[str]:
         """The fewest of some runs: the first makes plans and notes, and the nodes have work of their own."""
@@ -132,7 +132,7 @@ def test_a_write_of_mongodb_is_passed_on(cluster: Cluster, trips: Trips, is_retr
 def test_a_write_that_stays_reads_once_and_spares_the_root(
     cluster: Cluster, trips: Trips, is_retryable: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Home, "node_for", lambda *_: 0)
+    monkeypatch.setattr(Gateway, "node_for", lambda *_: 0)
     new = ids_in_another_group(cluster)
     with client_of(cluster, retryWrites=is_retryable) as client:
         events = client.main.event

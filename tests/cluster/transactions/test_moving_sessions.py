@@ -38,9 +38,9 @@ from phantomdb.server import keys
 from phantomdb.server._ext import Framing
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node import loop
-from phantomdb.server.node.shadows import frames, links
-from phantomdb.server.node.shadows.home import RoutedPeer
-from phantomdb.server.node.shadows.shadow import ShadowPeer
+from phantomdb.server.node.remote_sessions import frames, links
+from phantomdb.server.node.remote_sessions.gateway import RoutedPeer
+from phantomdb.server.node.remote_sessions.remote_session import RemoteSessionPeer
 from tests.support.cluster.servers import Nearby, eventually
 from tests.support.cluster.tenants import HERE, TABLES, number_of, sharded_nodes, tenants_at
 from tests.support.postgresql import wire
@@ -82,7 +82,7 @@ def orgs(nodes: list[Nearby]) -> list[int]:
 
 @pytest.fixture
 def sent(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
-    """The kinds of the frames that have gone to shadows, but for hellos. They are seen where encryption would be."""
+    """The kinds of the frames sent to remote sessions, but for hellos. They are seen where encryption would be."""
     kinds: list[bytes] = []
 
     def sealed(body: bytes) -> bytes:
@@ -456,7 +456,7 @@ def test_a_statement_at_another_node_is_cancelled_and_terminated(
     nodes: list[Nearby], link: Connection, orgs: list[int], by: int
 ) -> None:
     pid = link.info.backend_pid
-    value(link, WHERE, orgs[2])  # it has a vacant shadow there
+    value(link, WHERE, orgs[2])  # it has a vacant remote session there
     with connect(nodes[by]) as other:
         for cancel in (link.cancel_safe, lambda: value(other, "SELECT pg_cancel_backend(%s)", pid)):
             assert isinstance(stopped(link, orgs[1], other, cancel), errors.QueryCanceled)
@@ -469,7 +469,7 @@ def test_a_statement_at_another_node_is_cancelled_and_terminated(
 def test_a_cancellation_on_the_way_reaches_its_statement(
     link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch, is_declined: bool
 ) -> None:
-    def take_cancelled(self: ShadowPeer, data: bytes) -> None:
+    def take_cancelled(self: RemoteSessionPeer, data: bytes) -> None:
         self._host.note_request(True)
         self._host.interrupt()
         take(self, data)
@@ -478,10 +478,10 @@ def test_a_cancellation_on_the_way_reaches_its_statement(
         self._host.interrupt()
         run_here(self, to)
 
-    take, run_here = ShadowPeer.take, RoutedPeer._run_here
+    take, run_here = RemoteSessionPeer.take, RoutedPeer._run_here
     link.execute("BEGIN; SET LOCAL app.kept = 'yes'")
     with monkeypatch.context() as patches, pytest.raises(errors.QueryCanceled):
-        patches.setattr(ShadowPeer, "take", take_cancelled)
+        patches.setattr(RemoteSessionPeer, "take", take_cancelled)
         patches.setattr(RoutedPeer, "_run_here", run_cancelled)
         patches.setattr(Member, "takes_sessions", not is_declined)
         link.execute("SELECT pg_sleep(60), count(*) FROM task WHERE org = %s", [orgs[1]])
@@ -518,7 +518,7 @@ def test_a_late_cancellation_spares_the_next_statement(
 
 
 @pytest.mark.slow
-def test_a_client_that_does_not_read_holds_its_shadow_back(
+def test_a_client_that_does_not_read_holds_its_remote_session_back(
     link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     is_held, pause = threading.Event(), links.Link.pause
@@ -560,15 +560,15 @@ def test_the_transaction_of_a_client_that_is_gone_ends(nodes: list[Nearby], link
 
 
 def lose_answers(monkeypatch: pytest.MonkeyPatch) -> None:
-    """From now on a shadow does its work, and its link breaks before the answer."""
-    monkeypatch.setattr(ShadowPeer, "_put", lambda self, _data: self.hang_up())
+    """From now on a remote session does its work, and its link breaks before the answer."""
+    monkeypatch.setattr(RemoteSessionPeer, "_put", lambda self, _data: self.hang_up())
 
 
-def test_a_harmless_request_whose_link_breaks_runs_at_home(
+def test_a_harmless_request_whose_link_breaks_runs_at_the_gateway(
     nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lose_answers(monkeypatch)
-    listed_at = WHERE.replace(HERE, f"ARRAY{HERE}")  # the shadow is listed as well, until its node has ended it
+    listed_at = WHERE.replace(HERE, f"ARRAY{HERE}")  # the remote session is listed as well, until its node has ended it
     assert number_of(nodes[0]) in value(link, listed_at, orgs[1])
     link.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
     link.execute("INSERT INTO task (org, id) VALUES (%s, 1)", [orgs[2]])
@@ -589,7 +589,7 @@ def test_the_links_to_a_node_that_hangs_are_closed(
 
 
 def break_links(monkeypatch: pytest.MonkeyPatch) -> Callable[[], None]:
-    """Returns a function that breaks the links that are opened from now on, and waits until their homes know."""
+    """Returns a function that breaks the links that are opened from now on, and waits until their gateways know."""
     opened, open_ = list[links.Link | None](), links.Links.open
     monkeypatch.setattr(links.Links, "open", lambda *given: opened.append(open_(*given)) or opened[-1])
 
@@ -659,7 +659,7 @@ def test_a_session_outlives_the_link_under_its_request(
         (None, "INSERT INTO task (org, id) VALUES ({}, 1)", "08007", 1),
     ],
 )
-def test_a_home_that_cannot_go_on_does_not_deny_a_lost_commit(
+def test_a_gateway_that_cannot_go_on_does_not_deny_a_lost_commit(
     link: Connection,
     orgs: list[int],
     nodes: list[Nearby],
@@ -747,7 +747,7 @@ def test_a_session_outlives_a_commit_of_unknown_outcome(
 
 
 @pytest.mark.parametrize("why", ["is older", "is stopping"])
-def test_a_statement_runs_at_home_if_the_other_node_takes_no_session(
+def test_a_statement_runs_at_the_gateway_if_the_other_node_takes_no_session(
     nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch, why: str
 ) -> None:
     if why == "is older":
@@ -776,10 +776,10 @@ def test_an_unused_link_is_closed_and_opened_again(
     nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     link.execute("SET app.kept = 'yes'")
-    ended, leave = threading.Event(), ShadowPeer.leave
+    ended, leave = threading.Event(), RemoteSessionPeer.leave
     kept = f"SELECT current_setting('app.kept') || {HERE} FROM (SELECT count(*) FROM task WHERE org = %s) AS rows"
     value(link, kept, orgs[1])
-    monkeypatch.setattr(ShadowPeer, "leave", lambda self: (leave(self), ended.set()))
+    monkeypatch.setattr(RemoteSessionPeer, "leave", lambda self: (leave(self), ended.set()))
     monkeypatch.setattr(links, "IDLE_S", 0.0)
     assert ended.wait(60)
     monkeypatch.setattr(links, "IDLE_S", 60.0)

@@ -28,9 +28,9 @@ from phantomdb.query.values import Kind
 from phantomdb.server import keys
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node import loop
-from phantomdb.server.node.mongo.shadow import WireShadow
-from phantomdb.server.node.mongo.shadow_connection import ShadowConnection
-from phantomdb.server.node.shadows import frames, links
+from phantomdb.server.node.mongo.remote_connection import RemoteConnection
+from phantomdb.server.node.mongo.remote_session import RemoteWirePeer
+from phantomdb.server.node.remote_sessions import frames, links
 from tests.support.cluster.lock_clients import lead_root
 from tests.support.cluster.servers import Nearby, eventually, spread
 from tests.support.cluster.sharded_nodes import Cluster, split
@@ -56,11 +56,11 @@ def tenant(nodes: list[Nearby]) -> dict[str, int]:
 
 @pytest.fixture
 def answers(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[bytes]]:
-    """The kinds of the frames that shadows have sent. No node is avoided beyond its test."""
+    """The kinds of the frames that remote sessions have sent. No node is avoided beyond its test."""
     kinds: list[bytes] = []
     avoided: list[links.Links] = []
-    put, avoid = WireShadow._put, links.Links.avoid
-    monkeypatch.setattr(WireShadow, "_put", lambda self, data: (kinds.append(data[:1]), put(self, data))[1])
+    put, avoid = RemoteWirePeer._put, links.Links.avoid
+    monkeypatch.setattr(RemoteWirePeer, "_put", lambda self, data: (kinds.append(data[:1]), put(self, data))[1])
     monkeypatch.setattr(links.Links, "avoid", lambda self, *rest: (avoided.append(self), avoid(self, *rest))[1])
     yield kinds
     for one in avoided:
@@ -184,7 +184,7 @@ def test_a_write_that_waits_there_can_be_ended(
 
 
 @pytest.mark.parametrize("why", ["is older", "is stopping", "has lost the root"])
-def test_it_runs_at_home_if_the_other_node_does_not_take_it(
+def test_it_runs_at_the_gateway_if_the_other_node_does_not_take_it(
     nodes: list[Nearby], client: Client, tenant: Any, answers: list[bytes], monkeypatch: pytest.MonkeyPatch, why: str
 ) -> None:
     def refuse(*_: object, **_named: object) -> None:
@@ -195,7 +195,7 @@ def test_it_runs_at_home_if_the_other_node_does_not_take_it(
     elif why == "is stopping":
         monkeypatch.setattr(Member, "takes_sessions", property(lambda member: member is nodes[0].host.member))
     else:
-        monkeypatch.setattr(ShadowConnection, "_require_leader", refuse)
+        monkeypatch.setattr(RemoteConnection, "_require_leader", refuse)
     assert client.main.event.find_one_and_update(tenant | {"_id": 1}, ADD, return_document=True)["n"] == 1
     assert answers == [frames.DECLINED] * (why != "is older")
 
@@ -204,7 +204,7 @@ def test_it_runs_at_home_if_the_other_node_does_not_take_it(
 def test_only_a_retryable_write_runs_again_when_its_answer_is_lost(
     nodes: list[Nearby], client: Client, tenant: Any, monkeypatch: pytest.MonkeyPatch, has_run: bool
 ) -> None:
-    monkeypatch.setattr(WireShadow, "_put" if has_run else "_take_frame", lambda self, _data: self.hang_up())
+    monkeypatch.setattr(RemoteWirePeer, "_put" if has_run else "_take_frame", lambda self, _data: self.hang_up())
     monkeypatch.setattr(links.Links, "avoid", lambda *_: None)
     with client.start_session() as session:
         for number in (1, 2, 3):  # the first has its receipt in the root

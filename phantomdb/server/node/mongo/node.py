@@ -22,7 +22,7 @@ from phantomdb.protocol.errors import AnswerLost
 from phantomdb.protocol.values import packed
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind
-from phantomdb.server.node.mongo.home import Home
+from phantomdb.server.node.mongo.gateway import Gateway
 from phantomdb.server.node.receipt_store import SESSION_BYTES, ReceiptStore
 from phantomdb.server.node.receipts import Receipts, ShardKey, Superseded
 
@@ -34,8 +34,8 @@ if TYPE_CHECKING:
     from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.client import Client
     from phantomdb.server.cluster.view import MemberView
+    from phantomdb.server.node.remote_sessions.links import Links
     from phantomdb.server.node.server_state import ServerState
-    from phantomdb.server.node.shadows.links import Links
 
 
 class WireNode:
@@ -43,7 +43,7 @@ class WireNode:
 
     def __init__(self, server: ServerState, client: Client, links: Links | None = None) -> None:
         self._server, self._client = server, client
-        self._home = None if links is None else Home(links, client)
+        self._gateway = None if links is None else Gateway(links, client)
 
     @property
     def _member(self) -> MemberView | None:
@@ -71,14 +71,14 @@ class WireNode:
             self._server.host.require(reads_anywhere=reads_anywhere, in_transaction=in_transaction)
 
     def node_for(self, command: Command) -> int:
-        return 0 if self._home is None else self._home.node_for(command)
+        return 0 if self._gateway is None else self._gateway.node_for(command)
 
     def pass_on(
         self, node: int, session: Session, request: Request, command: Command, running: Cancellation
     ) -> bytes | None:
-        assert self._home is not None
+        assert self._gateway is not None
         began_s = time.perf_counter()
-        delivery, answer = self._home.ask(node, session, request.message(), running)
+        delivery, answer = self._gateway.ask(node, session, request.message(), running)
         try:  # a write with a number has a receipt
             return None if delivery.must_run_again(is_idempotent=command.number is not None) else answer
         except CommitUnknown:
@@ -86,16 +86,16 @@ class WireNode:
             raise
 
     def close(self) -> None:
-        if self._home is not None:
-            self._home.close()
+        if self._gateway is not None:
+            self._gateway.close()
 
     # ---------------------------------------------------------------- admission
 
     def log_in(self, key: str | None) -> Session:
         """Raises Unauthorized or Overloaded."""
         self._client.log_in(key)
-        if self._home is not None:  # its links stand for the earlier caller
-            self._home.close()
+        if self._gateway is not None:  # its links stand for the earlier caller
+            self._gateway.close()
         return self.new_session()
 
     def new_session(self) -> Session:

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from phantomdb.query.frontends.interfaces import HostedFrontend, WireFrontend
     from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.client import Origin
+    from phantomdb.server.node.remote_sessions.links import Links
     from phantomdb.server.node.server_state import ServerState
-    from phantomdb.server.node.shadows.links import Links
 
 LOOK_S = 0.1  # between two looks whether a request that waits for its client to read has been cancelled
 log = logging.getLogger("phantomdb.server")

@@ -1,4 +1,4 @@
-"""The conversation of a shadow (shadow.py). It answers each command with the body of a frame."""
+"""The conversation of a remote session (remote_session.py). It answers each command with the body of a frame."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core.errors import CommitUnknown, NotLeader
 from phantomdb.frontends.document.wire.connection import DocumentConnection
 from phantomdb.server.node.mongo.node import WireNode
-from phantomdb.server.node.shadows.frames import DATA, DECLINED
+from phantomdb.server.node.remote_sessions.frames import DATA, DECLINED
 
 if TYPE_CHECKING:
     from phantomdb.core.errors import PhantomError
@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from phantomdb.server.node.server_state import ServerState
 
 
-class ShadowConnection(DocumentConnection):
-    """`client` has its caller already. A command that has to go to another node goes back to its home."""
+class RemoteConnection(DocumentConnection):
+    """`client` has its caller already. A command that has to go to another node goes back to its gateway."""
 
     is_counted = False
 
@@ -44,5 +44,5 @@ class ShadowConnection(DocumentConnection):
         return DECLINED if self._has_declined else DATA + answer
 
     def refusal(self, error: PhantomError) -> bytes:
-        """This node has a lower limit for messages than the home."""
+        """This node has a lower limit for messages than the gateway."""
         return DECLINED

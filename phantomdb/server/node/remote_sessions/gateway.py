@@ -4,7 +4,8 @@
                       '--DECLINED, or the link is lost under an idempotent request--> here, where the request runs
 
 While the session is offered, further bytes of the client wait. If a link is lost at any other time, the session goes on
-here from the shadow's last PROGRESS, without its transaction. After DATA it cannot, and ends with commit_unknown.
+here from the remote session's last PROGRESS, without its transaction. After DATA it cannot, and ends with
+commit_unknown.
 """
 
 from __future__ import annotations
@@ -18,12 +19,12 @@ from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import thread
 from phantomdb.query.errors import SessionTerminated
 from phantomdb.query.frontends.moving import INSIDE, OUTSIDE, Loss
-from phantomdb.server._ext import STREAMED_BYTES, WAITING_BYTES, HomeEnd
+from phantomdb.server._ext import STREAMED_BYTES, WAITING_BYTES, GatewayEnd
 from phantomdb.server.delivery import Delivery
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import Conversation
-from phantomdb.server.node.shadows import frames
-from phantomdb.server.node.shadows.frames import DATA
+from phantomdb.server.node.remote_sessions import frames
+from phantomdb.server.node.remote_sessions.frames import DATA
 
 if TYPE_CHECKING:
     import socket
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
     from phantomdb.query.frontends.interfaces import HostedFrontend
     from phantomdb.query.frontends.moving import Counterpart
     from phantomdb.server.admission.client import Origin
-    from phantomdb.server.node.shadows.links import Link, Links
+    from phantomdb.server.node.remote_sessions.links import Link, Links
 
 
 class _Departure(NamedTuple):
@@ -43,7 +44,7 @@ class _Departure(NamedTuple):
     reached: int
 
 
-class RoutedPeer(HomeEnd, HostedPeer):
+class RoutedPeer(GatewayEnd, HostedPeer):
     """It counts as busy while its session is not here. Methods are for the loop's thread unless they say otherwise."""
 
     def __init__(self, links: Links, connection: socket.socket, origin: Origin, plugin: HostedFrontend) -> None:
@@ -129,7 +130,7 @@ class RoutedPeer(HomeEnd, HostedPeer):
     # ---------------------------------------------------------------- while the session is away
 
     def pass_on(self) -> None:
-        """Sends the client's bytes that have had to wait, if the shadow is ready for them."""
+        """Sends the client's bytes that have had to wait, if the remote session is ready for them."""
         link = self._link
         if link is None or self._departure is not None or link.has_unsent or not self._received:
             return
@@ -153,7 +154,7 @@ class RoutedPeer(HomeEnd, HostedPeer):
             link.send_frame(frames.TERMINATE)
         elif link.sent_bytes <= WAITING_BYTES:
             link.send_frame(frames.CANCEL)
-        else:  # the shadow may have stopped reading until its statement has ended
+        else:  # the remote session may have stopped reading until its statement has ended
             backend = self._host.session.backend
             assert backend.all.nodes is not None
             self._server.submit(lambda nodes=backend.all.nodes: nodes.signal(link.node, backend.number, ends=False))
@@ -188,7 +189,7 @@ class RoutedPeer(HomeEnd, HostedPeer):
         elif kind == frames.END:
             self._end_with(body[1:])
         else:
-            raise CorruptionError("a shadow has sent a frame that makes no sense here")
+            raise CorruptionError("a remote session has sent a frame that makes no sense here")
 
     def _answer(self, link: Link, data: bytes) -> None:
         self.send_bytes(data)

@@ -1,4 +1,4 @@
-"""Which node leads a hash slot, and the links of this node's sessions to their shadows there."""
+"""Which node leads a hash slot, and the links of this node's sessions to their remote sessions there."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from phantomdb.protocol import curve
 from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.sockets import ask_whether_alive
 from phantomdb.server._ext import RECEIVED_BYTES, Framing, LinkEnd
-from phantomdb.server.node.shadows.frames import FRAME_BYTES_MAX, HELLO, MAGIC, MONGO_MAGIC, Hello
+from phantomdb.server.node.remote_sessions.frames import FRAME_BYTES_MAX, HELLO, MAGIC, MONGO_MAGIC, Hello
 
 if TYPE_CHECKING:
     from phantomdb.query.sessions.session import Session
@@ -42,8 +42,8 @@ class End(Protocol):
     def close_if_unused(self, since_s: float) -> None: ...
 
 
-class Home(Protocol):
-    """The connection of a link's client: home.py, or mongo/home.py."""
+class Gateway(Protocol):
+    """The connection of a link's client: gateway.py, or mongo/gateway.py."""
 
     def take_frame(self, link: Link, body: bytes) -> None: ...
     def pass_on(self) -> None: ...
@@ -51,28 +51,28 @@ class Home(Protocol):
 
 
 class Link(LinkEnd):
-    """The connection of one session to its shadow. Methods are for the loop's thread."""
+    """The connection of one session to its remote session. Methods are for the loop's thread."""
 
-    def __init__(self, links: Links, connection: socket.socket, framing: Framing, node: int, home: Home) -> None:
+    def __init__(self, links: Links, connection: socket.socket, framing: Framing, node: int, gateway: Gateway) -> None:
         super().__init__(links.server, connection, framing)
-        self._links, self.node, self._home = links, node, home
+        self._links, self.node, self._gateway = links, node, gateway
         self.used_s = time.monotonic()  # inf while the session is there
         self.is_closed = False
 
     def _take_frame(self, body: bytes) -> None:
-        self._home.take_frame(self, body)
+        self._gateway.take_frame(self, body)
 
     def flush(self) -> None:
         super().flush()
-        self._home.pass_on()
+        self._gateway.pass_on()
 
     def pause(self, is_paused: bool) -> None:
-        """Holds the shadow back while the client has much to read."""
+        """Holds the remote session back while the client has much to read."""
         if is_paused != self.is_paused and not self._is_gone:
             self._set_paused(is_paused)
 
     def count_fast_calls(self) -> None:
-        """The shadow counts its own."""
+        """The remote session counts its own."""
 
     def close_if_unused(self, since_s: float) -> None:
         if self.used_s < since_s:
@@ -86,7 +86,7 @@ class Link(LinkEnd):
         self.is_closed = self._is_gone = True
         self.connection.close()
         self._links.forget(self)
-        self._home.lose(self)
+        self._gateway.lose(self)
 
 
 class Links:
@@ -122,8 +122,8 @@ class Links:
     def avoid(self, node: int, seconds: float = DECLINED_S) -> None:
         self._avoided_until[node] = time.monotonic() + seconds
 
-    def open(self, node: int, client: Client, session: Session, home: Home) -> Link | None:
-        """Returns a link to a new shadow, or None if the node gives none. It waits, so it is not for the loop."""
+    def open(self, node: int, client: Client, session: Session, gateway: Gateway) -> Link | None:
+        """Returns a link to a new remote session; None if the node gives none. It waits, so it is not for the loop."""
         connection, framing = None, Framing()
         try:
             connection = socket.create_connection(host_of(self.member.identity.locations[node].client), CONNECT_S)
@@ -136,7 +136,7 @@ class Links:
             self.avoid(node, UNREACHABLE_S)
             log.info("cluster", extra={"facts": {"node": node, "is": f"not taking sessions: {error}"}})
             return None
-        link = Link(self, connection, framing, node, home)
+        link = Link(self, connection, framing, node, gateway)
         self.server.soon(partial(self._serve, link))
         self.server.soon(partial(self.watch, link))
         return link

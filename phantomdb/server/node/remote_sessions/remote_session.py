@@ -1,4 +1,4 @@
-"""The shadow of a session whose client is connected to another node. To this node it is a client like any other, except
+"""A remote session, whose client is connected to another node. To this node it is a client like any other, except
 that its bytes come in frames, and that it has the session only between MOVE and BACK."""
 
 from __future__ import annotations
@@ -11,20 +11,20 @@ from phantomdb.query.frontends.moving import Counterpart, MovingConversation
 from phantomdb.query.plugins import frontend
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import Conversation
-from phantomdb.server.node.shadows import frames
-from phantomdb.server.node.shadows.accepting import LinkedPeer
-from phantomdb.server.node.shadows.frames import DATA
+from phantomdb.server.node.remote_sessions import frames
+from phantomdb.server.node.remote_sessions.accepting import LinkedPeer
+from phantomdb.server.node.remote_sessions.frames import DATA
 
 if TYPE_CHECKING:
     import socket
 
     from phantomdb.server.admission.client import Origin
-    from phantomdb.server.node.shadows.links import Links
+    from phantomdb.server.node.remote_sessions.links import Links
 
 PROTOCOL = "postgres"  # the only one whose sessions move
 
 
-class ShadowPeer(LinkedPeer, HostedPeer):
+class RemoteSessionPeer(LinkedPeer, HostedPeer):
     """Methods are for the loop's thread unless they say otherwise."""
 
     _moving: MovingConversation  # these two are set with the conversation
@@ -36,7 +36,7 @@ class ShadowPeer(LinkedPeer, HostedPeer):
         self._has_told_progress = False  # with the last answer
         self._kind = DATA  # of the frame for the next answer
 
-    # ---------------------------------------------------------------- frames from the home node
+    # ---------------------------------------------------------------- frames from the gateway
 
     def _take_frame(self, body: bytes) -> None:
         kind = body[:1]
@@ -53,7 +53,7 @@ class ShadowPeer(LinkedPeer, HostedPeer):
         elif kind == frames.TERMINATE:
             self._host.end(SessionTerminated())
         else:
-            raise CorruptionError("a home node has sent a frame that makes no sense here")
+            raise CorruptionError("a gateway has sent a frame that makes no sense here")
 
     def receive(self, data: bytes) -> None:
         if data and not self._is_busy:  # a cancellation may follow at once
@@ -66,10 +66,10 @@ class ShadowPeer(LinkedPeer, HostedPeer):
         """In a thread of the pool. Raises Unauthorized if this node does not know the client's key."""
         hello = self._stand_in()
         conversation = self._conversation = super()._begin()
-        self._host.is_shadow = True
+        self._host.is_remote_session = True
         session = self._host.begin_session(self.client.open_session(self._server.database, hello.database))
-        session.backend.become_shadow(hello.pid, hello.started_s)
-        self._moving.begin_as_shadow(session)
+        session.backend.become_remote_session(hello.pid, hello.started_s)
+        self._moving.begin_as_remote_session(session)
         self._counterpart, self._passes_data = self._moving.counterpart(), True
         self._answer_hello()
         return conversation
@@ -92,7 +92,7 @@ class ShadowPeer(LinkedPeer, HostedPeer):
             self._handled_bytes += len(data)
         return data
 
-    # ---------------------------------------------------------------- frames to the home node
+    # ---------------------------------------------------------------- frames to the gateway
 
     def send_bytes(self, data: bytes) -> None:
         """Sends a part of an answer, while its request still runs."""
@@ -131,7 +131,7 @@ class ShadowPeer(LinkedPeer, HostedPeer):
         super()._finish(answer)
 
     def announce_stop(self) -> None:
-        """A home that can go on without this node needs only the end of the link."""
+        """A gateway that can go on without this node needs only the end of the link."""
         if self._is_admitted and not self._is_busy and (self._is_vacant or not self._has_told_progress):
             self._kind = frames.DECLINED if self._is_vacant else frames.END
             super().announce_stop()

@@ -1,11 +1,11 @@
-"""What a home node and a shadow send each other: a magic, CURVE's handshake if the cluster has keys, and then frames.
+"""What a gateway and a remote session exchange: a magic, CURVE's handshake if the cluster has keys, and then frames.
 
-    home                                            shadow
+    gateway                                         remote session
     HELLO  who the client is                   -->
                                                <--  HELLO
     MOVE   an image, the client's bytes        -->
                                                <--  PROGRESS  an answer or a part of one, and how far that is
-                                               <--  DATA   the same, if the home could not go on from there
+                                               <--  DATA   the same, if the gateway could not go on from there
                                                <--  DECLINED  nothing has run
     DATA, CANCEL, TERMINATE                    -->
                                                <--  BACK   how many bytes it has handled, an image, the last answer

@@ -1,4 +1,4 @@
-"""The end of a link that a home node has opened: its encryption, its hello, and the client that it stands for."""
+"""The end of a link that a gateway has opened: its encryption, its hello, and the client that it stands for."""
 
 from __future__ import annotations
 
@@ -10,22 +10,22 @@ from phantomdb.core.errors import CorruptionError
 from phantomdb.protocol import curve
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.query.roles import role_named
-from phantomdb.server._ext import Framing, Sender, ShadowEnd
+from phantomdb.server._ext import Framing, RemoteEnd, Sender
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.node.mongo.peer import WirePeer
-from phantomdb.server.node.shadows import frames
+from phantomdb.server.node.remote_sessions import frames
 
 if TYPE_CHECKING:
     import socket
 
     from phantomdb.query.frontends.interfaces import HostedFrontend
     from phantomdb.server.admission.client import Origin
-    from phantomdb.server.node.shadows.links import Links
+    from phantomdb.server.node.remote_sessions.links import Links
 
 
-class LinkedPeer(ShadowEnd, WirePeer):
-    """The base of the shadows of all protocols. Methods are for the loop's thread unless they say otherwise. Raises
-    Unauthorized if the link would not be encrypted though it has to be."""
+class LinkedPeer(RemoteEnd, WirePeer):
+    """The base of the remote sessions of all protocols. Methods are for the loop's thread unless they say otherwise.
+    Raises Unauthorized if the link would not be encrypted though it has to be."""
 
     def __init__(
         self, links: Links, connection: socket.socket, origin: Origin, plugin: HostedFrontend | None = None
@@ -89,7 +89,7 @@ class LinkedPeer(ShadowEnd, WirePeer):
             self._put_frame(frames.HELLO)
 
     def close_if_unused(self, since_s: float) -> None:
-        """The home node sees to that."""
+        """The gateway sees to that."""
 
     def leave(self) -> None:
         self._links.forget(self)

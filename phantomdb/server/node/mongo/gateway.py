@@ -1,4 +1,4 @@
-"""Passes a client's writes on to the leader of their documents, over links to its shadows (shadows/frames.py).
+"""The gateway passes a client's writes on to the leader of their documents (remote_sessions/frames.py).
 
 Nothing of a connection moves but the command: a write outside of a transaction leaves no cursor, and its receipt is
 stored. So the connection's thread sends the command, and waits for the answer.
@@ -15,20 +15,20 @@ from typing import TYPE_CHECKING
 from phantomdb.frontends.document.sharding import hash_slot_of
 from phantomdb.query.errors import StatementCancelled
 from phantomdb.server.delivery import Delivery
-from phantomdb.server.node.shadows.frames import CANCEL, DATA, DECLINED
+from phantomdb.server.node.remote_sessions.frames import CANCEL, DATA, DECLINED
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.wire.command import Command
     from phantomdb.query.sessions.session import Session
     from phantomdb.query.support.cancellation import Cancellation
     from phantomdb.server.admission.client import Client
-    from phantomdb.server.node.shadows.links import Link, Links
+    from phantomdb.server.node.remote_sessions.links import Link, Links
 
 LOOK_S = 0.05  # between two looks whether a command that waits for its answer has been cancelled
 _LOST = b""  # in place of a frame
 
 
-class Home:
+class Gateway:
     """The links of one connection. Methods are for the thread of its command unless they say otherwise."""
 
     def __init__(self, links: Links, client: Client) -> None:
@@ -72,7 +72,7 @@ class Home:
             except Empty:
                 if self._client.is_closed:
                     raise StatementCancelled("the client is gone") from None
-                if running.is_cancelled:  # only the shadow knows whether that is too late
+                if running.is_cancelled:  # only the remote session knows whether that is too late
                     link.send_frame(CANCEL)
 
     def close(self) -> None:
