@@ -9,7 +9,7 @@
                                                   service.py: run(caller, work)        the only way to the data
                                                           |
                                                           v
-                                                  a job that has a turn, and a session (requests/)
+                                                  a job with an admission slot, and a session (requests/)
 
 app_routes.py mounts an App's own routes. node/ serves the other protocols; all pass one admission/, which has
 the keys, limits and counters. docs/reference/http.md has the routes; /openapi.json describes them for programs.

@@ -1,7 +1,7 @@
 """The way from an HTTP request to the data (requests/).
 
     event loop    run(request, work) --+-- brief and without effect: here and now --+--> the answer
-                                       '-- a job, which waits for a turn ------------'
+                                       '-- a job, which waits for an admission slot -'
 
 `work` takes a core session: a borrowed one, or that of the transaction which the request names. Every language is
 reached through it: `session.frontend("sql")`. A route with a body calls admit() before it reads the body, and decoded()
@@ -113,11 +113,11 @@ class Service:
 
     @property
     def running(self) -> int:
-        return self.limits.turns.running
+        return self.limits.slots.running
 
     @property
     def waiting(self) -> int:
-        return self.limits.turns.waiting
+        return self.limits.slots.waiting
 
     def require(
         self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, in_transaction: bool = False
@@ -234,7 +234,7 @@ class Service:
         work = partial(run_budgeted, self.admission.watchdog, self.budget(caller), execution.cancellation, decode)
         flow = Flow(execution, lambda _: work())
         # A key's request may belong to a transaction that others wait for.
-        flow.needs_turn, flow.may_write = caller.user is not None, False
+        flow.needs_slot, flow.may_write = caller.user is not None, False
         return await flow.next(never, self.timeout_s(caller))
 
     def run(
@@ -250,7 +250,7 @@ class Service:
         request timeout. Raises the errors of `work`, Unauthorized, Forbidden, Overloaded, StatementTimeout, and
         StatementCancelled if the client has left.
 
-        `at_once` may be tried first, in the event loop and without a turn. It must be brief and have no effect, and
+        `at_once` may be tried first, in the event loop and without an admission slot. It must be brief and have no effect, and
         returns None to leave the request to `work`. With a `kind`, the work has no effect but its transactions, and
         runs in turn with others; work of one kind takes about equally long."""
         return self.run_for(self.caller(request), work, request, limit_s, at_once=at_once, kind=kind)

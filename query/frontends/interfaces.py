@@ -12,7 +12,8 @@ if TYPE_CHECKING:
     from phantomdb.query.sessions.session import Session
 
 T = TypeVar("T")
-# A statement waits for its turn and has the time limit of requests, a transfer that of files. "control" has neither.
+# A statement waits for an admission slot and has the time limit of requests, a transfer that of files. "control" has
+# neither.
 RequestKind = Literal["statement", "transfer", "control"]
 FIRST_BYTES = 8  # of a connection, which tell its protocol
 

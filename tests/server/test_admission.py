@@ -12,7 +12,7 @@ import phantomdb
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server import keys
-from phantomdb.server.admission.turns import Turn
+from phantomdb.server.admission.slots import AdmissionSlot
 from tests.support.server.protocols import (
     CLIENTS,
     CLOSED,
@@ -43,13 +43,13 @@ def refusal_of(kind: type[Client], code: str) -> str:
     return CLOSED if kind is Lines else code
 
 
-def occupy(server: Server, *, is_reader: bool = False) -> list[Turn]:
-    """Takes all turns that such callers can get."""
-    turns = []
-    for all_of in server.admission.all_turns:
-        while len(turns) < 100 and (turn := Turn(all_of, is_reader)).try_start():
-            turns.append(turn)
-    return turns
+def occupy(server: Server, *, is_reader: bool = False) -> list[AdmissionSlot]:
+    """Takes all slots that such callers can get."""
+    slots = []
+    for all_of in server.admission.all_slots:
+        while len(slots) < 100 and (slot := AdmissionSlot(all_of, is_reader)).try_start():
+            slots.append(slot)
+    return slots
 
 
 def count(server: Server, table: str = "item") -> int:
@@ -100,7 +100,7 @@ def test_a_removed_key_ends_the_read_of_a_cursor(serve: Serve, pool: ThreadPoolE
 
 @pytest.mark.heavy
 @each_protocol
-def test_a_removed_key_ends_a_request_that_waits_for_its_turn(
+def test_a_removed_key_ends_a_request_that_waits_for_its_slot(
     serve: Serve, kind: type[Client], pool: ThreadPoolExecutor
 ) -> None:
     server = serve(threads=1)
@@ -161,12 +161,12 @@ def test_requests_beyond_threads_and_queue_are_refused(
     server = serve(threads=1, queue=1)
     first, second = server.client(kind), server.client(kind)
     until(lambda: not server.figure("requests_running"))
-    (turn,) = occupy(server)
+    (slot,) = occupy(server)
     waiting = pool.submit(code_of, first.insert)
     until(lambda: server.figure("requests_waiting") == 1)
     assert code_of(second.insert) == refusal_of(kind, "overloaded")
     assert not waiting.done()
-    turn.end()
+    slot.end()
     assert waiting.result(PATIENCE_S) == "ok" and count(server) == 2
 
 
@@ -278,7 +278,7 @@ def test_by_default_a_program_has_none_of_the_limits_of_http(
 @pytest.mark.heavy
 @each_protocol
 @pytest.mark.parametrize("holding", [Http, Node], ids=lambda kind: kind.protocol)
-def test_waiters_for_a_lock_leave_its_holder_a_turn(
+def test_waiters_for_a_lock_leave_its_holder_a_slot(
     serve: Serve, kind: type[Client], holding: type[Client], pool: ThreadPoolExecutor
 ) -> None:
     server = serve(threads=1, results_max=2)
@@ -299,29 +299,29 @@ def test_a_full_queue_does_not_refuse_a_transaction(serve: Serve, kind: type[Cli
     client = server.client(kind)
     client.begin()
     until(lambda: not server.figure("requests_running"))
-    (turn,) = occupy(server)
+    (slot,) = occupy(server)
     waiting = pool.submit(code_of, client.insert)
     until(lambda: server.figure("requests_waiting"))
-    turn.end()
+    slot.end()
     assert waiting.result(PATIENCE_S) == "ok"
 
 
 @pytest.mark.heavy
 @each_protocol
 @pytest.mark.parametrize("options", [{}, {"threads": 1, "queue": 1}], ids=["default", "given"])
-def test_readers_take_neither_all_turns_nor_the_queue(
+def test_readers_take_neither_all_slots_nor_the_queue(
     serve: Serve, kind: type[Client], options: dict[str, int], pool: ThreadPoolExecutor
 ) -> None:
     server = serve(**options)
     reader = server.client(kind, "reader")
     until(lambda: not server.figure("requests_running"))
-    turns = occupy(server, is_reader=True)
+    slots = occupy(server, is_reader=True)
     waiting = pool.submit(code_of, reader.read)
     until(lambda: server.figure("requests_waiting"))
     server.client(kind).insert()
     assert not waiting.done()
-    for turn in turns:
-        turn.end()
+    for slot in slots:
+        slot.end()
     assert waiting.result(PATIENCE_S) == "ok"
 
 

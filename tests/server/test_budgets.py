@@ -1,4 +1,4 @@
-"""What one caller can take of a server: admission before the body, budgets of memory and time, turns, and the log."""
+"""What one caller can take of a server: admission before the body, budgets of memory and time, slots, and the log."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from phantomdb.query.roles import Role
 from phantomdb.query.support.budgets import Budget, run_within
 from phantomdb.server import keys
 from phantomdb.server.admission.quotas import Capacity
-from phantomdb.server.admission.turns import Turn, Turns
+from phantomdb.server.admission.slots import AdmissionSlot, AdmissionSlots
 from phantomdb.server.graphql import reruns
 from phantomdb.server.routes import documents
 from phantomdb.server.users.exposure import ROUTES
@@ -251,7 +251,7 @@ def test_a_key_has_a_budget_only_if_all_requests_have_one(
     assert code_of(client.post("/sql", json={"sql": "SELECT doubled()"}, headers=headers).json()) == code
 
 
-# -------------------------------------------------------------------- time and turns
+# -------------------------------------------------------------------- time and slots
 
 
 def test_the_operations_of_a_batch_share_one_time_limit(serve: Serve) -> None:
@@ -277,28 +277,28 @@ def test_work_that_never_checks_the_time_is_stopped_all_the_same(serve: Serve, p
 
 
 def test_the_user_with_the_fewest_running_requests_goes_first() -> None:
-    turns, started = Turns(Capacity(None, 2)), list[str]()
-    running = [Turn(turns, True, "bob") for _ in range(2)]
-    assert all(turn.try_start() for turn in running)
+    slots, started = AdmissionSlots(Capacity(None, 2)), list[str]()
+    running = [AdmissionSlot(slots, True, "bob") for _ in range(2)]
+    assert all(slot.try_start() for slot in running)
     for user in ("bob", "bob", "ada"):
-        assert not Turn(turns, True, user).start(partial(started.append, user), None, False)
+        assert not AdmissionSlot(slots, True, user).start(partial(started.append, user), None, False)
     running[0].end()
     running[1].end()
     assert started == ["ada", "bob"]
 
 
 def test_an_interrupt_does_not_hit_a_request_while_it_gives_up_its_place() -> None:
-    budget, turns = Budget(BUDGET_BYTES), Turns(Capacity(1))
-    turn = Turn(turns, False)
-    assert turn.try_start()
+    budget, slots = Budget(BUDGET_BYTES), AdmissionSlots(Capacity(1))
+    slot = AdmissionSlot(slots, False)
+    assert slot.try_start()
     with ThreadPoolExecutor(1) as other:
         thread_id = other.submit(threading.get_ident).result()
-        with turns.mutex:
-            done = other.submit(run_within, budget, partial(turn.set_blocked, True))
-            until(lambda: sys._current_frames()[thread_id].f_code is Turns.change.__code__)
+        with slots.mutex:
+            done = other.submit(run_within, budget, partial(slot.set_blocked, True))
+            until(lambda: sys._current_frames()[thread_id].f_code is AdmissionSlots.change.__code__)
             budget.interrupt(thread_id, ZeroDivisionError)
         done.result()
-    assert (turns.running, turns.blocked) == (0, 1)
+    assert (slots.running, slots.blocked) == (0, 1)
 
 
 def test_slow_subscriptions_of_one_user_leave_threads_for_another(

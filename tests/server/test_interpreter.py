@@ -13,7 +13,7 @@ import pytest
 from websockets.sync.client import connect
 
 from phantomdb.server import interpreter
-from phantomdb.server.admission import turns
+from phantomdb.server.admission import slots as slots
 from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.interpreter import SwitchInterval
 from tests.support.server.served import served
@@ -25,15 +25,15 @@ counts_blocks = pytest.mark.skipif(not sys.getallocatedblocks(), reason="another
 @pytest.fixture
 def interval(monkeypatch: pytest.MonkeyPatch) -> Iterator[SwitchInterval]:
     before = sys.getswitchinterval()
-    monkeypatch.setattr(turns, "switch_interval", SwitchInterval())
-    yield turns.switch_interval
+    monkeypatch.setattr(slots, "switch_interval", SwitchInterval())
+    yield slots.switch_interval
     sys.setswitchinterval(before)
 
 
-def started(count: int) -> list[turns.Turn]:
-    all_turns = turns.Turns(Capacity(None))
-    made = [turns.Turn(all_turns, is_reader=False) for _ in range(count)]
-    assert all(turn.try_start() for turn in made)
+def started(count: int) -> list[slots.AdmissionSlot]:
+    all_slots = slots.AdmissionSlots(Capacity(None))
+    made = [slots.AdmissionSlot(all_slots, is_reader=False) for _ in range(count)]
+    assert all(slot.try_start() for slot in made)
     return made
 
 
@@ -63,8 +63,8 @@ def test_beside_consensus_it_follows_the_number_of_statements(interval: SwitchIn
     interval.is_managed = interval.has_consensus = True
     first, second, *others = started(100)
     assert interval_ms() == 5
-    for turn in others:
-        turn.end()
+    for slot in others:
+        slot.end()
     assert interval_ms() == 0.2
     second.set_blocked(True)
     assert interval_ms() == 0.1

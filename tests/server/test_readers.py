@@ -67,7 +67,7 @@ def test_a_reader_at_read_committed_sees_each_commit(serve: Serve) -> None:
     reader.sql("COMMIT")
 
 
-def test_a_stalled_reader_holds_no_turn(serve: Serve) -> None:
+def test_a_stalled_reader_holds_no_admission_slot(serve: Serve) -> None:
     server = serve(threads=1)
     reader = server.client(Node, "reader")
     reader.socket.sendall(frames.message(msgpack.packb([1, "sql", "SELECT repeat('x', 9000000) FROM item", []])) * 5)

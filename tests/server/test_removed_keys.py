@@ -18,7 +18,7 @@ from websockets.typing import Subprotocol
 
 from phantomdb.query.roles import Role
 from phantomdb.server import keys
-from phantomdb.server.admission.turns import Turn
+from phantomdb.server.admission.slots import AdmissionSlot
 from tests.support.server.served import Client, served
 from tests.support.waiting import until
 
@@ -118,14 +118,14 @@ def test_a_removed_key_ends_its_streams_and_pages(client: Client, folder: Path) 
 
 @pytest.mark.parametrize("page", [1, 2])
 def test_a_removed_key_cancels_its_waiting_page(folder: Path, page: int) -> None:
-    """Its result ends meanwhile. It leaves the queue, or the server would lose a turn."""
+    """Its result ends meanwhile. It leaves the queue, or the server would lose a slot."""
     leaver, stayer = headers(folder, "leaver"), headers(folder, "stayer")
     body = {"sql": "SELECT n FROM generate_series(1, 100) AS s(n)", "limit": 5}
     with served(keys_folder=str(folder), threads=1) as client, ThreadPoolExecutor(1) as pool:
         service = client.service
         address = client.post("/sql", json=body, headers=leaver).json()["next"]
         until(lambda: not service.running)
-        other = Turn(service.limits.turns, is_reader=False)
+        other = AdmissionSlot(service.limits.slots, is_reader=False)
         assert other.try_start()
         answer = (
             pool.submit(client.post, "/sql", json=body, headers=leaver)
@@ -161,7 +161,7 @@ def test_a_removed_key_stops_its_running_statements(client: Client, folder: Path
         answer = pool.submit(
             httpx.post, client.base_url.join("/sql"), json={"sql": text}, headers=headers(folder, "leaver"), timeout=30
         )
-        until(lambda: client.service.limits.turns.blocked)
+        until(lambda: client.service.limits.slots.blocked)
         keys.remove(folder, "leaver")
         assert answer.result().status_code != 200
     client.post(f"/transactions/{stayer['phantom-transaction']}/commit", headers=stayer)

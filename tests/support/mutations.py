@@ -463,8 +463,8 @@ MUTATIONS = {
         "tests/server/test_budgets.py::test_a_greedy_subscription_ends_with_the_code",
     ),
     "waiting users are served in the order of arrival": Mutation(
-        "server/admission/turns.py",
-        "if turn.user in self._running_of:",
+        "server/admission/slots.py",
+        "if slot.user in self._running_of:",
         "if False:",
         "tests/server/test_budgets.py::test_the_user_with_the_fewest_running_requests_goes_first",
     ),

@@ -121,7 +121,7 @@ cdef tuple _LOCKING = (
     "logging", "threading", "importlib", "phantomdb.query.catalog.sequences",
     "phantomdb.query.executors.copies.reading", "phantomdb.core.storage.background", "phantomdb.core.storage.locks",
     "phantomdb.query.support.interruptible", "phantomdb.query.support.long_calls", "phantomdb.query.support.watchdog",
-    "phantomdb.query.sessions", "phantomdb.server.admission.quotas", "phantomdb.server.admission.turns",
+    "phantomdb.query.sessions", "phantomdb.server.admission.quotas", "phantomdb.server.admission.slots",
     "phantomdb.server.interpreter", "phantomdb.server.watched_files", "phantomdb.query.state",
     "phantomdb.query.support.cancellation", "phantomdb.query.execution.session_state",
 )

@@ -4,7 +4,7 @@
     node port, plug-ins, Flight --> client.py -----+--> Admission (admission.py)
                                                           authentication.py   who calls, and with which role
                                                           limits.py           what the options allow each protocol
-                                                          turns.py            statements that run at a time
+                                                          slots.py            statements that run at a time
                                                           quotas.py           connections, transactions
                                                           watchdog.py         ends what is late, or has lost its key
                                                           budgets.py          memory; work that ignores its time limit

@@ -14,7 +14,7 @@ from phantomdb.server.options import ServerOptions
 
 if TYPE_CHECKING:
     from phantomdb.server.admission.quotas import Quota
-    from phantomdb.server.admission.turns import Turns
+    from phantomdb.server.admission.slots import AdmissionSlots
 
 
 class Port(Protocol):
@@ -46,8 +46,8 @@ class Admission:
         return cls(options, KeyRing(Path(options.keys_folder or folder, FILE_NAME), has_existed=requires_key))
 
     @property
-    def all_turns(self) -> set[Turns]:
-        return {self.http.turns, self.programs.turns}
+    def all_slots(self) -> set[AdmissionSlots]:
+        return {self.http.slots, self.programs.slots}
 
     @property
     def all_transactions(self) -> set[Quota]:

@@ -2,7 +2,7 @@
 
     client = Client(admission, admission.programs, "mine", origin, hang_up)
     caller = client.log_in(key)
-    client.run("query", work, cancellation)          waits for its turn, is timed, counted and logged
+    client.run("query", work, cancellation)          waits for an admission slot, is timed, counted and logged
     client.close()
 
 The log has a line when the client logs in and when it leaves, and one for each request that fails or is slow. A line
@@ -24,7 +24,7 @@ from phantomdb.query.errors import StatementCancelled, StatementTimeout
 from phantomdb.query.support.budgets import Budget
 from phantomdb.server.admission.authentication import LOCAL, Caller
 from phantomdb.server.admission.budgets import run_budgeted
-from phantomdb.server.admission.turns import Turn
+from phantomdb.server.admission.slots import AdmissionSlot
 from phantomdb.server.requests.sessions import open_session
 
 if TYPE_CHECKING:
@@ -46,8 +46,8 @@ log = logging.getLogger("phantomdb.server")
 class Kind(Enum):
     """The kind of a request, which decides about its limits."""
 
-    STATEMENT = "statement"  # needs a turn, and has the time limit of requests
-    TRANSFER = "transfer"  # needs a turn, and has the time limit of files
+    STATEMENT = "statement"  # needs an admission slot, and has the time limit of requests
+    TRANSFER = "transfer"  # needs an admission slot, and has the time limit of files
     CONTROL = "control"  # has neither: it logs in, ends something, or only waits
 
 
@@ -82,8 +82,8 @@ class Client:
         self._admission, self.limits, self.protocol, self.origin = admission, limits, protocol, origin
         self.caller: Caller | None = None  # None: it has not logged in
         self._requests = 0
-        self._turn: Turn | None = None  # of the request that runs
-        self._awaits_login: tuple[Cancellation, Kind, Callable[[], bool]] | None = None  # it has no turn yet
+        self._slot: AdmissionSlot | None = None  # of the request that runs
+        self._awaits_login: tuple[Cancellation, Kind, Callable[[], bool]] | None = None  # it has no slot yet
         self._stop_timer: Callable[[], None] | None = None
         self._is_late = self.is_closed = False
         self._transaction: Place | None = None
@@ -107,7 +107,7 @@ class Client:
 
     def log_in(self, key: str | Exchange | None) -> Caller:
         """Raises Unauthorized, and Overloaded if there are too many connections. A request that began before the login
-        waits for its turn here."""
+        waits for its slot here."""
         try:
             if key is None or isinstance(key, str):
                 caller = self.identify(key)
@@ -183,35 +183,35 @@ class Client:
             raise
         finally:
             self._awaits_login = None
-            if self._turn is not None:
-                self._turn.release()
-                self._turn = None
+            if self._slot is not None:
+                self._slot.release()
+                self._slot = None
             if self._stop_timer is not None:
                 self._stop_timer()
                 self._stop_timer = None
             self.note(route, status, monotonic() - started_s)
 
     def _begin(self, cancellation: Cancellation, kind: Kind, may_hold_locks: Callable[[], bool]) -> None:
-        """Waits for a turn, and starts the clock; before the login that is left to log_in(). Raises Overloaded or
+        """Waits for a slot, and starts the clock; before the login that is left to log_in(). Raises Overloaded or
         StatementCancelled."""
         if self.caller is None:
             self._awaits_login = cancellation, kind, may_hold_locks
             return
-        turn = Turn(self.limits.turns, self.caller.is_reader)
-        self._turn, self._awaits_login = turn, None
-        turn.acquire(self.limits, cancellation, may_hold_locks)
+        slot = AdmissionSlot(self.limits.slots, self.caller.is_reader)
+        self._slot, self._awaits_login = slot, None
+        slot.acquire(self.limits, cancellation, may_hold_locks)
         if self.limits.request_timeout_s is not None:
-            self._stop_timer = self._start_timer(turn, cancellation, kind)
+            self._stop_timer = self._start_timer(slot, cancellation, kind)
 
     def _limit_s(self, kind: Kind) -> float | None:
         limit_s = self.limits.request_timeout_s
         return self._admission.options.file_timeout_s if kind is Kind.TRANSFER and limit_s is not None else limit_s
 
-    def _start_timer(self, turn: Turn, cancellation: Cancellation, kind: Kind) -> Callable[[], None] | None:
+    def _start_timer(self, slot: AdmissionSlot, cancellation: Cancellation, kind: Kind) -> Callable[[], None] | None:
         """Returns the function that stops it."""
 
         def expire() -> None:
-            if self._turn is turn:
+            if self._slot is slot:
                 self._is_late = True
                 cancellation.expire()
 

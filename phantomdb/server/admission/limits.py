@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from phantomdb.server.admission.quotas import Capacity, Quota, readers_part
-from phantomdb.server.admission.turns import Turns
+from phantomdb.server.admission.slots import AdmissionSlots
 
 if TYPE_CHECKING:
     from phantomdb.server.options import ServerOptions
@@ -23,7 +23,7 @@ THREADS, QUEUE, REQUEST_TIMEOUT_S, CONNECTIONS, TRANSACTIONS, BODY_BYTES = 16, 2
 class Limits(NamedTuple):
     """The limits of one way in. None means that there is no such limit."""
 
-    turns: Turns
+    slots: AdmissionSlots
     queue: int | None
     request_timeout_s: float | None
     connections: Quota
@@ -34,7 +34,7 @@ class Limits(NamedTuple):
 class HttpLimits(NamedTuple):
     """`connections` counts those with a request or a WebSocket; `sockets` is the limit of all, idle ones too."""
 
-    turns: Turns
+    slots: AdmissionSlots
     queue: int
     request_timeout_s: float
     connections: Quota
@@ -47,7 +47,7 @@ def limits_of(options: ServerOptions) -> tuple[HttpLimits, Limits, Limits]:
     """Returns the limits for HTTP, for connect() and MongoDB's drivers, and for the protocols of plug-ins."""
     sockets = _or(options.connections_max, CONNECTIONS)
     http = HttpLimits(
-        Turns(Capacity(_or(options.threads, THREADS))),
+        AdmissionSlots(Capacity(_or(options.threads, THREADS))),
         _or(options.queue, QUEUE),
         _or(options.request_timeout_s, REQUEST_TIMEOUT_S),
         _connections(Capacity(sockets)),
@@ -56,7 +56,7 @@ def limits_of(options: ServerOptions) -> tuple[HttpLimits, Limits, Limits]:
         sockets,
     )
     programs = Limits(
-        Turns(Capacity(None, readers_part(THREADS))) if options.threads is None else http.turns,
+        AdmissionSlots(Capacity(None, readers_part(THREADS))) if options.threads is None else http.slots,
         options.queue,
         options.request_timeout_s,
         _connections(Capacity(options.connections_max, readers_part(CONNECTIONS))),
@@ -64,7 +64,7 @@ def limits_of(options: ServerOptions) -> tuple[HttpLimits, Limits, Limits]:
         options.body_bytes_max,
     )
     plugins = programs._replace(
-        turns=http.turns,
+        slots=http.slots,
         queue=http.queue,
         request_timeout_s=http.request_timeout_s,
         connections=_connections(Capacity(CONNECTIONS)) if options.connections_max is None else programs.connections,

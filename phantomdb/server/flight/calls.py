@@ -1,7 +1,7 @@
 """One call of gRPC, which the admission counts as a connection with one request.
 
 gRPC's thread     Call(...) logs in --> run(work) waits, and cancels the work if the client leaves
-the pool                                '--> a turn --> work(): `with call.session(transaction)`
+the pool                                '--> an admission slot --> work(): `with call.session(transaction)`
 """
 
 from __future__ import annotations

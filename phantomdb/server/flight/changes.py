@@ -68,7 +68,7 @@ def limited(call: Call, batches: Iterable[pa.RecordBatch], most_bytes: int) -> I
 def received(
     call: Call, command: flight_sql.Message, schema: pa.Schema, batches: Iterable[pa.RecordBatch]
 ) -> Iterator[IO[bytes]]:
-    """The data of an ingestion, as a stream. It is read first, so that a slow client holds no turn and no lock."""
+    """The data of an ingestion, as a stream. It is read first, so a slow client holds no admission slot or lock."""
     if call.caller.role is Role.READER:
         raise InsufficientPrivilege("the role reader may not change rows")
     if command.temporary or command.options:

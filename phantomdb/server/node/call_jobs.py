@@ -31,7 +31,7 @@ def job_for(server: ServerState, peer: Peer, call: Message) -> Job | None:
 
 
 class _CallJob(Job):
-    """Its connection takes the turn, and keeps the time."""
+    """Its connection takes the admission slot, and keeps the time."""
 
     _answer: Message
     _is_delivered = False

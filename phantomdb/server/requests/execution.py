@@ -121,7 +121,7 @@ class Execution:
     def _run(self, work: SessionFunction[T], pipeline: Pipeline | None) -> T:
         service, cancellation, near = self.service, self.cancellation, self.max_staleness_s
         cancellation.check()
-        service.callers.require(self.caller)  # it may have waited for its turn
+        service.callers.require(self.caller)  # it may have waited for its admission slot
         if pipeline is None:
             term = service.require(
                 reads_anywhere=near is not None, max_staleness_s=near or 0, in_transaction=self.lease is not None

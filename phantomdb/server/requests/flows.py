@@ -1,9 +1,9 @@
 """A request over HTTP as a job, for the task that awaits its result.
 
     event loop    next() ......... woken: the result     or, after PATIENCE_S, watches the time, the client and the key
-    a thread          '--> a turn --> work --> give(piece) ... waits for next() ... a turn --> the last piece
+    a thread          '--> a slot --> work --> give(piece) ... waits for next() ... a slot --> the last piece
 
-Between two pieces the thread keeps its statement open, but holds no turn.
+Between two pieces the thread keeps its statement open, but holds no admission slot.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from phantomdb.core.errors import CommitUnknown
 from phantomdb.core.support.stopping import step_aside
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.query.errors import StatementCancelled, StatementTimeout
-from phantomdb.server.admission.turns import Turn
+from phantomdb.server.admission.slots import AdmissionSlot
 from phantomdb.server.requests.jobs import Job
 from phantomdb.server.users.tickets import open_ticket
 
@@ -33,7 +33,7 @@ T = TypeVar("T")
 Left = Callable[[], Coroutine[object, object, None]]  # returns when the client is gone
 PATIENCE_S = 0.05  # most jobs end before anything has to watch them
 GRACE_S = 1.0  # for a cancelled statement to stop; some calls cannot be interrupted
-LOOK_S = 1.0  # between two looks whether the event loop has ended, or a job has got its turn
+LOOK_S = 1.0  # between two looks whether the event loop has ended, or a job has got its slot
 
 
 async def left(request: Request) -> None:
@@ -51,14 +51,14 @@ class Flow(Job, Generic[T]):
     """`run` does the work of the execution; it gets the job if that is pipelined. Methods are for the event loop unless
     they say otherwise."""
 
-    needs_turn = True
+    needs_slot = True
     has_pieces = False  # its statements outlast the time limit, which is for one piece
     is_ended = False
     on_end: Callable[[], object] | None = None
     _is_begun = _is_delivered = False
     _ticket: Ticket | None = None  # of a user, while a piece is being made
-    _turn: Turn | None = None
-    _deadline: float | None = None  # of the piece; None: it has no turn yet
+    _slot: AdmissionSlot | None = None
+    _deadline: float | None = None  # of the piece; None: it has no slot yet
     _worked_s = 0.0
     _asked: threading.Semaphore | None = None  # for the next piece
     _watches: ExitStack | None = None  # of a flow that has given a piece
@@ -80,7 +80,7 @@ class Flow(Job, Generic[T]):
         execution, service = self.execution, self.execution.service
         try:
             self._limit_s = service.time_left_s(execution.caller) if limit_s is None else limit_s
-            if execution.caller.user is not None and self.needs_turn:
+            if execution.caller.user is not None and self.needs_slot:
                 await self._hold_ticket()
             self._ask()
         except BaseException:
@@ -126,7 +126,7 @@ class Flow(Job, Generic[T]):
             wake_later([self])
             return
         executor = service.executor()
-        if self.is_in_turn and executor.refuses(limits.queue + limits.turns.limit, self.is_reader):
+        if self.is_in_turn and executor.refuses(limits.queue + limits.slots.limit, self.is_reader):
             raise Overloaded
         self._is_begun = True
         executor.submit(self)
@@ -205,20 +205,20 @@ class Flow(Job, Generic[T]):
 
     def work(self) -> None:
         try:
-            self._take_turn()
+            self._take_slot()
             self._result = self._run(self if self.is_pipelined else None)
         finally:
-            self._end_turn()
+            self._end_slot()
             if self._watches is not None:
                 self._watches.close()
             self.execution.leave()
 
-    def _take_turn(self) -> None:
+    def _take_slot(self) -> None:
         execution = self.execution
-        if self.needs_turn:
+        if self.needs_slot:
             limits, user = execution.service.admission.http, execution.caller.user
-            self._turn = Turn(limits.turns, self.is_reader, user and user.subject)
-            self._turn.acquire(limits, execution.cancellation, self._may_hold_locks)
+            self._slot = AdmissionSlot(limits.slots, self.is_reader, user and user.subject)
+            self._slot.acquire(limits, execution.cancellation, self._may_hold_locks)
         self._deadline = monotonic() + self._limit_s
         if not self.has_pieces:
             execution.cancellation.deadline = self._deadline
@@ -226,10 +226,10 @@ class Flow(Job, Generic[T]):
     def _may_hold_locks(self) -> bool:
         return self.execution.lease is not None
 
-    def _end_turn(self) -> None:
-        if (turn := self._turn) is not None:
-            self._turn = None
-            turn.release()
+    def _end_slot(self) -> None:
+        if (slot := self._slot) is not None:
+            self._slot = None
+            slot.release()
             if self._ticket is not None and self._deadline is not None:
                 self._worked_s = monotonic() - (self._deadline - self._limit_s)
 
@@ -245,7 +245,7 @@ class Flow(Job, Generic[T]):
             self._watches.callback(service.flows.discard, cancellation)
             self._watches.callback(service.admission.watchdog.on_removal(self.execution.caller, cancellation.cancel))
             service.require_open()  # only now, so that close() either sees this flow or stops it
-        self._end_turn()
+        self._end_slot()
         self._result = piece
         self.call_in_loop(self._hand_over)
         while not self._asked.acquire(timeout=LOOK_S):
@@ -253,7 +253,7 @@ class Flow(Job, Generic[T]):
                 self.is_ended = True
                 cancellation.cancel()
         cancellation.check()
-        self._take_turn()
+        self._take_slot()
 
 
 def wake_later(jobs: Sequence[Job]) -> None:

@@ -79,11 +79,11 @@ class _ServerMetrics:
         return failed
 
     def _gauges(self) -> Iterable[Metric]:
-        admission, turns = self._admission, self._admission.all_turns
+        admission, slots = self._admission, self._admission.all_slots
         for name, meaning, value in (
-            ("requests_running", "Requests that have a turn", sum(one.running for one in turns)),
-            ("requests_waiting", "Requests that wait for a turn", sum(one.waiting for one in turns)),
-            ("requests_blocked", "Requests that wait for a lock or for changes", sum(one.blocked for one in turns)),
+            ("requests_running", "Requests that have a turn", sum(one.running for one in slots)),
+            ("requests_waiting", "Requests that wait for a turn", sum(one.waiting for one in slots)),
+            ("requests_blocked", "Requests that wait for a lock or for changes", sum(one.blocked for one in slots)),
             ("transactions_open", "Transactions over several requests", sum(map(len, admission.all_transactions))),
             (
                 "clients_connected",

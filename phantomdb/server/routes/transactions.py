@@ -114,7 +114,7 @@ async def rollback(call: Call[None]) -> Response:
 
 
 async def _end(call: Call[None], work: Callable[[OpenTransaction], None]) -> Outcome:
-    """Ends the transaction by `work`, which waits for no turn since others may wait for its locks. If it has ended
+    """Ends the transaction by `work`, which takes no admission slot since others may wait for its locks. If it has ended
     before, returns how. Raises NotFound if that is not known."""
     service, token = call.service, call.path.token
     caller = service.caller(call.request)
@@ -129,7 +129,7 @@ async def _end(call: Call[None], work: Callable[[OpenTransaction], None]) -> Out
         return "committed"
     execution = Execution(service, caller, lease)
     flow = Flow(execution, partial(execution.run, lambda _: work(lease.value)))
-    flow.needs_turn = False
+    flow.needs_slot = False
     await flow.next(partial(left, call.request))
     return None
 

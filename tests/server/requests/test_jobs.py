@@ -117,7 +117,7 @@ def test_a_commit_that_waits_for_the_disk_holds_up_nobody(shop, protocol):
 def test_a_statement_that_sleeps_holds_up_nobody(shop, protocol):
     sleeper, reader = shop.client(protocol), shop.client(protocol)
     slept = shop.pool.submit(code_of, sleeper.sql, f"SELECT pg_sleep({PATIENCE_S})")
-    until(lambda: any(turns.running for turns in shop.admission.all_turns))
+    until(lambda: any(slots.running for slots in shop.admission.all_slots))
     reader.read()
     cancel = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE query LIKE 'SELECT pg_sleep%'"
     until(lambda: shop.db.sql(cancel).fetchall())

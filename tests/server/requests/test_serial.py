@@ -230,17 +230,17 @@ def test_a_function_that_lingers_holds_up_nobody(shop, computes, monkeypatch):
         shop.send("mutation ($computes: Boolean!) { linger(computes: $computes) }", computes=computes) for _ in "abcd"
     ]
     assert [shop.client.graphql(TAKE) for _ in range(3)] == [98, 97, 96]
-    assert shop.client.service.limits.turns.running >= len(slow)
+    assert shop.client.service.limits.slots.running >= len(slow)
     shop.go_on()
     assert all(answer.result() for answer in slow)
-    until(lambda: shop.client.service.limits.turns.running == 0)
+    until(lambda: shop.client.service.limits.slots.running == 0)
 
 
 def test_a_function_that_waits_for_a_lock_holds_up_nobody_and_takes_no_thread(shop):
     with shop.db.session() as holder:
         holder.sql("SELECT pg_advisory_lock(1)")
         waiting = shop.pool.submit(shop.client.graphql, RUN, text="SELECT 7 FROM pg_advisory_xact_lock(1)")
-        until(lambda: shop.client.service.limits.turns.blocked == 1)
+        until(lambda: shop.client.service.limits.slots.blocked == 1)
         assert shop.client.graphql(TAKE) == 98
     assert waiting.result() == 7
 

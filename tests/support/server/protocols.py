@@ -168,7 +168,7 @@ class Http(Client):
         return answer.json()
 
     def log_in(self) -> None:
-        """By a request that needs a caller and no turn."""
+        """By a request that needs a caller and no admission slot."""
         try:
             self._post("/transactions/none/rollback")
         except Refused as refusal:

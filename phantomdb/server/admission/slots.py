@@ -1,5 +1,5 @@
-"""Turns: the right to run a statement. Only so many statements have one; the others wait in the order of arrival.
-Only among the users of an application, the one with the fewest running statements goes first.
+"""Admission slots: the right to run a statement. Only so many statements have one; the others wait in the order of
+arrival. Only among the users of an application, the one with the fewest running statements goes first.
 
     queued --> running <--> blocked: it waits for a lock or for changes, and another statement has its place
                   '--> ended
@@ -29,7 +29,7 @@ _State = Literal["new", "queued", "running", "blocked", "ended"]
 
 
 class Queueing(Protocol):
-    """The limits of a wait for a turn (limits.py). None means that there is no such limit."""
+    """The limits of a wait for a slot (limits.py). None means that there is no such limit."""
 
     @property
     def queue(self) -> int | None: ...
@@ -37,34 +37,34 @@ class Queueing(Protocol):
     def request_timeout_s(self) -> float | None: ...
 
 
-class Turn:
-    """The turn of one request. Any thread may call its methods."""
+class AdmissionSlot:
+    """The slot of one request. Any thread may call its methods."""
 
-    __slots__ = ("_turns", "is_reader", "may_hold_locks", "on_start", "state", "user")
+    __slots__ = ("_slots", "is_reader", "may_hold_locks", "on_start", "state", "user")
 
-    def __init__(self, turns: Turns, is_reader: bool, user: str | None = None) -> None:
-        self._turns, self.is_reader, self.user = turns, is_reader, user
+    def __init__(self, slots: AdmissionSlots, is_reader: bool, user: str | None = None) -> None:
+        self._slots, self.is_reader, self.user = slots, is_reader, user
         self.may_hold_locks = False
         self.state: _State = "new"
 
     def try_start(self) -> bool:
         """Whether there was room, so that it runs."""
-        with self._turns.mutex:
-            return self._turns.admit(self)
+        with self._slots.mutex:
+            return self._slots.admit(self)
 
     def start(self, on_start: Callable[[], object], queue_max: int | None, may_hold_locks: bool) -> bool:
-        """Starts the turn and returns True, or queues it and returns False; `on_start`, which must not block, is then
+        """Starts the slot and returns True, or queues it and returns False; `on_start`, which must not block, is then
         called later. Raises Overloaded if `queue_max` requests wait already; readers that wait do not count against a
         writer."""
-        with self._turns.mutex:
-            if self._turns.admit(self):
+        with self._slots.mutex:
+            if self._slots.admit(self):
                 return True
             self.may_hold_locks, self.on_start = may_hold_locks and not self.is_reader, on_start
-            self._turns.enqueue(self, queue_max)
+            self._slots.enqueue(self, queue_max)
             return False
 
     def acquire(self, limits: Queueing, cancellation: Cancellation, may_hold_locks: Callable[[], bool]) -> None:
-        """Returns when the turn runs; the calling thread then gives it up during each wait, until release(). Raises
+        """Returns when the slot runs; the calling thread then gives it up during each wait, until release(). Raises
         Overloaded and StatementCancelled, and must be released even so."""
         thread.on_wait = self.set_blocked
         if self.try_start():
@@ -82,31 +82,31 @@ class Turn:
         cancellation.check()
 
     def release(self) -> None:
-        """end(), in the thread that has acquired the turn."""
+        """end(), in the thread that has acquired the slot."""
         thread.on_wait = None
         self.end()
 
     def set_blocked(self, is_blocked: bool) -> None:
         """Notes whether the request's thread waits. This is the callback core.stopping.thread.on_wait."""
-        self._turns.change(self, "blocked" if is_blocked else "running")
+        self._slots.change(self, "blocked" if is_blocked else "running")
 
     def end(self) -> None:
         """Gives up its place, in the queue too. It may be called more than once."""
-        self._turns.change(self, "ended")
+        self._slots.change(self, "ended")
 
 
-class Turns:
-    """Counts the running turns, and queues those that wait. Only a Turn changes the counts."""
+class AdmissionSlots:
+    """Counts the running slots, and queues those that wait. Only an AdmissionSlot changes the counts."""
 
     def __init__(self, capacity: Capacity) -> None:
-        self.mutex = threading.Lock()  # guards all of this, and the state of each turn
+        self.mutex = threading.Lock()  # guards all of this, and the state of each slot
         self.blocked = self.waiting = 0
         self._running = capacity
         self._running_of: dict[str | None, int] = {}  # by user
         # The values number the arrivals.
-        self._holders: OrderedDict[Turn, int] = OrderedDict()
-        self._writers: OrderedDict[Turn, int] = OrderedDict()
-        self._readers: OrderedDict[Turn, int] = OrderedDict()
+        self._holders: OrderedDict[AdmissionSlot, int] = OrderedDict()
+        self._writers: OrderedDict[AdmissionSlot, int] = OrderedDict()
+        self._readers: OrderedDict[AdmissionSlot, int] = OrderedDict()
         self._arrivals = itertools.count()
 
     @property
@@ -115,42 +115,42 @@ class Turns:
 
     @property
     def limit(self) -> int:
-        """Of the running turns; 0: there is none."""
+        """Of the running slots; 0: there is none."""
         return self._running.limit or 0
 
-    def admit(self, turn: Turn) -> bool:
-        """Lets the turn run if there is room; then none of its kind is queued. The caller holds the mutex."""
-        if not self._running.has_room(turn.is_reader):
+    def admit(self, slot: AdmissionSlot) -> bool:
+        """Lets the slot run if there is room; then none of its kind is queued. The caller holds the mutex."""
+        if not self._running.has_room(slot.is_reader):
             return False
-        self._count(turn, 1)
-        turn.state = "running"
+        self._count(slot, 1)
+        slot.state = "running"
         return True
 
-    def enqueue(self, turn: Turn, queue_max: int | None) -> None:
+    def enqueue(self, slot: AdmissionSlot, queue_max: int | None) -> None:
         """The caller holds the mutex. Raises Overloaded."""
-        ahead = self.waiting - (0 if turn.is_reader else len(self._readers))
-        if queue_max is not None and ahead >= queue_max and not turn.may_hold_locks:
+        ahead = self.waiting - (0 if slot.is_reader else len(self._readers))
+        if queue_max is not None and ahead >= queue_max and not slot.may_hold_locks:
             raise Overloaded
-        self._queue_of(turn)[turn] = next(self._arrivals)
+        self._queue_of(slot)[slot] = next(self._arrivals)
         self.waiting += 1
-        turn.state = "queued"
+        slot.state = "queued"
 
-    def change(self, turn: Turn, state: _State) -> None:
-        """Gives the turn a new state, and starts those for which that makes room."""
+    def change(self, slot: AdmissionSlot, state: _State) -> None:
+        """Gives the slot a new state, and starts those for which that makes room."""
         started = []
         with self.mutex:
-            before = turn.state
+            before = slot.state
             if before in (state, "ended"):
                 return
-            turn.state = state
+            slot.state = state
             self.blocked += (state == "blocked") - (before == "blocked")
             if before == "queued":
-                del self._queue_of(turn)[turn]
+                del self._queue_of(slot)[slot]
                 self.waiting -= 1
             elif state == "running":
-                self._count(turn, 1)
+                self._count(slot, 1)
             elif before == "running":
-                self._count(turn, -1)
+                self._count(slot, -1)
                 while self.waiting and (following := self._take_next()) is not None:
                     self.waiting -= 1
                     self.admit(following)
@@ -158,18 +158,18 @@ class Turns:
         for following in started:
             following.on_start()
 
-    def _count(self, turn: Turn, change: int) -> None:
-        """Notes that the turn begins or ceases to run."""
-        self._running.add(turn.is_reader, change)
-        switch_interval.note_running(turn, change > 0)
-        if turn.user is not None and (count := self._running_of.pop(turn.user, 0) + change):
-            self._running_of[turn.user] = count
+    def _count(self, slot: AdmissionSlot, change: int) -> None:
+        """Notes that the slot begins or ceases to run."""
+        self._running.add(slot.is_reader, change)
+        switch_interval.note_running(slot, change > 0)
+        if slot.user is not None and (count := self._running_of.pop(slot.user, 0) + change):
+            self._running_of[slot.user] = count
 
-    def _queue_of(self, turn: Turn) -> OrderedDict[Turn, int]:
-        return self._readers if turn.is_reader else self._holders if turn.may_hold_locks else self._writers
+    def _queue_of(self, slot: AdmissionSlot) -> OrderedDict[AdmissionSlot, int]:
+        return self._readers if slot.is_reader else self._holders if slot.may_hold_locks else self._writers
 
-    def _take_next(self) -> Turn | None:
-        """Takes the turn that is due out of its queue, if there is room for one."""
+    def _take_next(self) -> AdmissionSlot | None:
+        """Takes the slot that is due out of its queue, if there is room for one."""
         if self._holders and self._running.has_room(False):
             queue = self._holders
         else:
@@ -181,8 +181,8 @@ class Turns:
             if not queues:
                 return None
             queue = min(queues, key=lambda queue: next(iter(queue.values())))
-        turn = next(iter(queue))
-        if turn.user in self._running_of:
-            turn = min(queue, key=lambda other: self._running_of.get(other.user, 0))
-        del queue[turn]
-        return turn
+        slot = next(iter(queue))
+        if slot.user in self._running_of:
+            slot = min(queue, key=lambda other: self._running_of.get(other.user, 0))
+        del queue[slot]
+        return slot
