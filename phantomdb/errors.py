@@ -24,7 +24,7 @@ from phantomdb.query.errors import *
 
 _DOCUMENTS = "phantomdb.frontends.document.errors"
 _ELSEWHERE = {
-    "EmbeddedOnly": "phantomdb.client.upkeep",
+    "EmbeddedOnly": "phantomdb.client.maintenance",
     "FileGuess": "phantomdb.files.arguments",
     "RequestError": "phantomdb.frontends.graphql.errors",
     "WrongServerKey": "phantomdb.protocol.curve",
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from pymongo.errors import InvalidName as InvalidName
     from pymongo.errors import InvalidOperation as InvalidOperation
 
-    from phantomdb.client.upkeep import EmbeddedOnly as EmbeddedOnly
+    from phantomdb.client.maintenance import EmbeddedOnly as EmbeddedOnly
     from phantomdb.files.arguments import FileGuess as FileGuess
     from phantomdb.frontends.document.errors import *
     from phantomdb.frontends.graphql.errors import RequestError as RequestError

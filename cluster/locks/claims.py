@@ -109,7 +109,7 @@ class Claims:
 
     async def _write(self) -> None:
         self.term.require()
-        leadership = self._agent.leaderships.of(ROOT, is_upkeep=True)
+        leadership = self._agent.leaderships.of(ROOT, is_maintenance=True)
         participant = await leadership.participant()
         row = bytes((PREFIX,)) + KEY, msgspec.msgpack.encode(self.tokens) if self.tokens else None
         await leadership.committed(await leadership.in_store(partial(participant.write, [row], 0)))

@@ -89,7 +89,7 @@ class Drainer:
         """Give up the group's leadership at a time when that fails no transaction. The call does nothing if this node
         does not lead, or is leaving already."""
         with suppress(PhantomError, ChangeRefused, LogFull):
-            leadership = self._leaderships.of(group, is_upkeep=True)
+            leadership = self._leaderships.of(group, is_maintenance=True)
             if leadership in self._leaving:
                 return
             self._leaving.add(leadership)

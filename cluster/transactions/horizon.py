@@ -57,7 +57,7 @@ class Horizons:
             self._reports = dict.fromkeys(leadership.replica.raft.members.all, (0, self._host.now()))
 
     async def _answer(self, node: int, snapshot: int) -> Horizon:
-        root = self._leaderships.of(ROOT, is_upkeep=True).replica.store
+        root = self._leaderships.of(ROOT, is_maintenance=True).replica.store
         now = self._host.now()
         self._reports[node] = snapshot, now
         oldest = min(its for its, when in self._reports.values() if now < when + SILENT_S)

@@ -135,14 +135,14 @@ class Leaderships:
         self.by_group: dict[int, Leadership] = {}
         self.on_begin: list[Callable[[Leadership], object]] = []
 
-    def of(self, group: int, *, is_upkeep: bool = False) -> Leadership:
+    def of(self, group: int, *, is_maintenance: bool = False) -> Leadership:
         """Return the group's leadership for a request. Raises Elsewhere if this node does not lead the group. A request
-        that `is_upkeep` is not counted, so that an idle group stays quiet."""
+        that `is_maintenance` is not counted, so that an idle group stays quiet."""
         leadership = self.by_group.get(group)
         if leadership is None or leadership.is_over:
             replica = self._host.replicas.get(group)
             raise Elsewhere(node_of(replica.raft.leader) if replica else 0)
-        leadership.replica.requests += not is_upkeep
+        leadership.replica.requests += not is_maintenance
         return leadership
 
     def turn(self) -> None:

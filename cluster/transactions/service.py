@@ -88,7 +88,7 @@ class Transactions:
     async def write_map(self, changed: GroupMap) -> None:
         """Commit a map that was made from the newest one. Raises RetryableConflict if it was not, NotLeader unless this
         node leads the root, and CommitUnknown."""
-        leadership = self.agent.leaderships.of(ROOT, is_upkeep=True)
+        leadership = self.agent.leaderships.of(ROOT, is_maintenance=True)
         participant = await leadership.participant()
 
         def write(may_block: bool) -> int:

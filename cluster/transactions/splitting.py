@@ -39,7 +39,7 @@ class Splitter:
         self, group: int, hash_slot_count: int, is_handing_over: bool, step: Callable[[Leadership], Coro[int]]
     ) -> bool:
         with suppress(PhantomError):
-            leadership = self._leaderships.of(group, is_upkeep=True)
+            leadership = self._leaderships.of(group, is_maintenance=True)
             participant = await leadership.participant()
             is_due = (participant.hash_slot_count, participant.is_handing_over) == (hash_slot_count, is_handing_over)
             if is_due and leadership not in self._busy:

@@ -4,7 +4,7 @@ its end. core/__init__.py shows a program that uses it.
 transactions.py      KeyTransaction, and the repetition of one that has met a conflict
 feed.py              Feed, which returns the commits in their order
 store_files.py       the engine (Cython) that commits and reads, the manifest, and the tree of tables
-background.py        threads that schedule and run flushes, compactions and log upkeep
+background.py        threads that schedule and run flushes, compactions and log maintenance
 ingest.py            sorted pairs, and transactions that exceed their memory, become tables at once
 """
 

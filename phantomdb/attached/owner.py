@@ -94,7 +94,9 @@ class Owner:
             self._files = stack.pop_all()
         self._holders = Holders(store.engine)
         self._activity = AllProcesses(database.queries, self)
-        self._upkeep = database.queries.upkeep  # now, while no worker's work can look like that of an earlier process
+        self._maintenance = (
+            database.queries.maintenance
+        )  # now, while no worker's work can look like that of an earlier process
         store.on_removal = self._note_removal
         self._watchdog = threading.Thread(target=self._watch, name="phantomdb-workers", daemon=True)
         self._watchdog.start()
@@ -187,8 +189,8 @@ class Owner:
         self._keep_versions()
         if not self._closed.is_set():
             with suppress(PhantomError):
-                self._upkeep.resume_builds()
-                self._upkeep.remove_temporary(session.number)
+                self._maintenance.resume_builds()
+                self._maintenance.remove_temporary(session.number)
 
     def _maintain(self, what: str) -> None:
         {"flush": self._store.flush, "compact": self._store.compact, "sync": self._store.sync}[what]()

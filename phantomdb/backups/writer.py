@@ -377,7 +377,7 @@ class Writer:
             return False
         return True
 
-    # ---------------------------------------------------------------- upkeep
+    # ---------------------------------------------------------------- maintenance
 
     def check(self) -> str | None:
         """Lists the archive anew. If a restore would not give all that was added, it returns why, and needs a base."""

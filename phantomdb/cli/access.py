@@ -11,7 +11,7 @@ import phantomdb
 from phantomdb.cli.drawing import shown
 from phantomdb.cli.output import console, print_json, print_table
 from phantomdb.client.folder import is_served
-from phantomdb.client.upkeep import value_of
+from phantomdb.client.maintenance import value_of
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.users.report import AccessReport, access_report, assuming
 

@@ -13,7 +13,7 @@ event loop (awaited/driver.py). From the bottom up:
     settings.py             the one set of settings of a session()
     pages.py, rows.py       results that come in pages
     statements.py, transactions.py, turns.py, documents.py, key_values.py, streams.py, files.py, loading.py,
-    copying.py, upkeep.py, frontends.py   the operations
+    copying.py, maintenance.py, frontends.py   the operations
     api.py                  the methods that both APIs have, each derived from its definition in core/
     database.py, awaited/   connect(), blocking and for asyncio
     session.py, dbapi.py    connections of phantomdb.dbapi

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, Self, TypeVar, cast
 
-from phantomdb.client import loading, statements, upkeep
+from phantomdb.client import loading, maintenance, statements
+from phantomdb.client.maintenance import EmbeddedOnly
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, Method, method
 from phantomdb.client.streams import (
@@ -21,7 +22,6 @@ from phantomdb.client.streams import (
     keys_feed,
 )
 from phantomdb.client.transactions import Transaction
-from phantomdb.client.upkeep import EmbeddedOnly
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.support.resource import Resource
 from phantomdb.embedded.database import Database
@@ -108,10 +108,10 @@ def _feed(
 
 
 class DatabaseMethods(QueryMethods):
-    load, checkpoint = method(Database.load, loading.load), method(Database.checkpoint, upkeep.checkpoint)
-    sync, flush = method(Database.sync, upkeep.sync), method(Database.flush, upkeep.flush)
-    compact, verify = method(Database.compact, upkeep.compact), method(Database.verify, upkeep.verify)
-    stats, outcome = method(Database.stats, upkeep.stats), method(upkeep.outcome, upkeep.outcome)
+    load, checkpoint = method(Database.load, loading.load), method(Database.checkpoint, maintenance.checkpoint)
+    sync, flush = method(Database.sync, maintenance.sync), method(Database.flush, maintenance.flush)
+    compact, verify = method(Database.compact, maintenance.compact), method(Database.verify, maintenance.verify)
+    stats, outcome = method(Database.stats, maintenance.stats), method(maintenance.outcome, maintenance.outcome)
     live, subscribe = _feed(Database.live, LiveFeed), _feed(Database.subscribe, GraphqlFeed)
     listen, watch = _feed(Database.listen, NotificationFeed), _feed(Database.watch, keys_feed)
     if not TYPE_CHECKING:  # type checkers take the overloads from ChangeMethods

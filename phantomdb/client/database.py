@@ -17,6 +17,7 @@ from phantomdb.client import api
 from phantomdb.client.api import INSTEAD
 from phantomdb.client.connection import Connection
 from phantomdb.client.key_values import RemoteKeyValue
+from phantomdb.client.maintenance import EmbeddedOnly, value_of
 from phantomdb.client.pool import Pool
 from phantomdb.client.servers import target_of
 from phantomdb.client.states import NONE
@@ -24,7 +25,6 @@ from phantomdb.client.streams import Feed, RemoteSubscription
 from phantomdb.client.threads import Threads
 from phantomdb.client.transactions import settings_now
 from phantomdb.client.turns import Attempts
-from phantomdb.client.upkeep import EmbeddedOnly, value_of
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, finished
 from phantomdb.core.support.generators import generator_of_block

@@ -20,11 +20,11 @@ from pymongo.errors import BulkWriteError
 
 from phantomdb.client.connection import Connection
 from phantomdb.client.files import call_in_bulk
+from phantomdb.client.maintenance import value_of
 from phantomdb.client.pages import Paged
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, Method, Operation, Source
 from phantomdb.client.streams import EventFeed, RemoteChangeStream
-from phantomdb.client.upkeep import value_of
 from phantomdb.frontends.document.arguments import CollectionHandle
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import CommandCursor, Cursor

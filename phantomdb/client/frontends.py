@@ -7,8 +7,8 @@ from functools import partial
 
 from phantomdb.client import statements
 from phantomdb.client.connection import Connection
+from phantomdb.client.maintenance import EmbeddedOnly
 from phantomdb.client.sources import Source
-from phantomdb.client.upkeep import EmbeddedOnly
 from phantomdb.protocol.answers import VALUE_TAG, Rows
 from phantomdb.protocol.errors import NotSendable
 from phantomdb.query.errors import FeatureNotSupported

@@ -6,13 +6,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any, Self
 
-from phantomdb.client import files, upkeep
+from phantomdb.client import files, maintenance
 from phantomdb.client.connection import Connection
+from phantomdb.client.maintenance import value_of
 from phantomdb.client.pages import Paged
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, Only, Operation, Source, method
 from phantomdb.client.states import NONE, SessionState
-from phantomdb.client.upkeep import value_of
 from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.core.errors import SnapshotClosed, TransactionClosed
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
@@ -128,7 +128,7 @@ class KeyValue(KeyReader):
     put, delete = method(KeySpace.put, put), method(KeySpace.delete, delete)
     write, delete_range = method(KeySpace.write, write), method(KeySpace.delete_range, delete_range)
     get_for_update = method(TransactionKeyValue.get_for_update, get_for_update)
-    compact = method(database.KeyValue.compact, upkeep.compact)
+    compact = method(database.KeyValue.compact, maintenance.compact)
 
     def _snapshot(self, as_of: AsOf) -> Snapshot:
         if self._pool is None:

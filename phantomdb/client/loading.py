@@ -9,7 +9,7 @@ from typing import IO, TYPE_CHECKING, Any, Unpack
 
 from phantomdb.client import files
 from phantomdb.client.connection import Connection
-from phantomdb.client.upkeep import value_of
+from phantomdb.client.maintenance import value_of
 from phantomdb.protocol.errors import AnswerLost
 
 if TYPE_CHECKING:

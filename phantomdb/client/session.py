@@ -6,12 +6,12 @@ from collections.abc import Sequence
 
 from phantomdb.client import statements
 from phantomdb.client.api import QueryMethods
+from phantomdb.client.maintenance import value_of
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Only
 from phantomdb.client.statements import Parameters
 from phantomdb.client.states import BLOCK, NONE
 from phantomdb.client.texts import Effect, effects_of
-from phantomdb.client.upkeep import value_of
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.query.errors import TransactionAborted
 from phantomdb.query.result import Result

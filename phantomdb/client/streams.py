@@ -10,12 +10,12 @@ from types import SimpleNamespace
 from typing import Any, Generic, Self, TypeVar
 
 from phantomdb.client.connection import LOSSES_MAX, Connection
+from phantomdb.client.maintenance import value_of
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Api, Only
 from phantomdb.client.statements import response_of
 from phantomdb.client.states import NONE
 from phantomdb.client.transactions import settings_now
-from phantomdb.client.upkeep import value_of
 from phantomdb.core.errors import FeedLost
 from phantomdb.core.storage.feed import Batch, Change
 from phantomdb.core.support.resource import Resource

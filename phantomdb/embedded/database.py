@@ -21,7 +21,7 @@ from phantomdb.embedded.methods import SessionMethods
 from phantomdb.embedded.thread_sessions import Sessions, ThreadSession
 from phantomdb.embedded.transactions import Transaction
 from phantomdb.query.catalog.keys import CATALOG_PREFIX
-from phantomdb.query.catalog.upkeep import NO_UPKEEP
+from phantomdb.query.catalog.maintenance import NO_MAINTENANCE
 from phantomdb.query.roles import OWNER, AnyRole, Role, claims_text, role_named
 from phantomdb.query.support.hints import DATABASE, KEY_VALUE, hide, lead, missing
 from phantomdb.query.support.thread_locals import inherited_local
@@ -281,9 +281,9 @@ class Database(Resource, SessionMethods):
     def stats(self) -> dict[str, Any]:
         """Current statistics: levels, amplification, memory, counters."""
         result = self.store.stats()
-        upkeep = self._instance.parts().get("upkeep")
+        maintenance = self._instance.parts().get("maintenance")
         if not self.store.is_attached:  # else the result has those of the owner
-            result.update(NO_UPKEEP if upkeep is None else upkeep.statistics())
+            result.update(NO_MAINTENANCE if maintenance is None else maintenance.statistics())
         if "copies" in self._instance.parts() or self.store.has_column_copies:
             result.update(self.queries.copies.metrics())
         else:

@@ -25,7 +25,7 @@ from phantomdb.core.storage.options import STORED, Options
 from phantomdb.core.storage.store import Store
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support import machine
-from phantomdb.query.catalog.upkeep import needs_upkeep
+from phantomdb.query.catalog.maintenance import needs_maintenance
 from phantomdb.query.roles import Role
 from phantomdb.query.support.shortcuts import Shortcuts
 
@@ -47,9 +47,9 @@ class Instance:
         self.use_count = 0  # guarded by the lock of its _Slot
         self._mutex = threading.RLock()  # the thread that creates the engine opens sessions meanwhile
         self._queries: QueryEngine | None = None  # guarded by the mutex
-        if needs_upkeep(self.store.engine):
+        if needs_maintenance(self.store.engine):
             threading.Thread(
-                target=_begin_upkeep, args=(weakref.ref(self),), name="phantomdb-tables", daemon=True
+                target=_begin_maintenance, args=(weakref.ref(self),), name="phantomdb-tables", daemon=True
             ).start()
         _instances.add(self)
         _watch_end_of_worker(os.getpid())
@@ -136,8 +136,8 @@ class Instance:
         the log has everything."""
         if self.store.engine.in_child:
             return
-        if (upkeep := self.parts().get("upkeep")) is not None:
-            upkeep.stop(waits=False)
+        if (maintenance := self.parts().get("maintenance")) is not None:
+            maintenance.stop(waits=False)
         self.give_back_numbers()
         self.store.abandon()
 
@@ -244,7 +244,7 @@ def _key(path: str | os.PathLike[str], options: Options | None) -> str | None:
     return name if name.startswith(MEMORY) else os.path.realpath(name)
 
 
-def _begin_upkeep(reference: weakref.ref[Instance]) -> None:
+def _begin_maintenance(reference: weakref.ref[Instance]) -> None:
     """Loads the query layer in a background thread, so that a program that uses only `kv` does not wait for it."""
     with contextlib.suppress(DatabaseClosed):
         if (instance := reference()) is not None:

@@ -250,9 +250,9 @@ class Service:
         request timeout. Raises the errors of `work`, Unauthorized, Forbidden, Overloaded, StatementTimeout, and
         StatementCancelled if the client has left.
 
-        `at_once` may be tried first, in the event loop and without an admission slot. It must be brief and have no effect, and
-        returns None to leave the request to `work`. With a `kind`, the work has no effect but its transactions, and
-        runs in turn with others; work of one kind takes about equally long."""
+        `at_once` may be tried first, in the event loop and without an admission slot. It must be brief and have no
+        effect, and returns None to leave the request to `work`. With a `kind`, the work has no effect but its
+        transactions, and runs in turn with others; work of one kind takes about equally long."""
         return self.run_for(self.caller(request), work, request, limit_s, at_once=at_once, kind=kind)
 
     async def run_for(

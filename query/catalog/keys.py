@@ -3,7 +3,7 @@ ids.
 
     v              version of the catalog            o | id     an object          (storage.py)
     n | id         counter                           s | id     statistics of a table
-    u | table id   the table needs upkeep            b | index  progress of its build       (query/tables)
+    u | table id   the table needs maintenance            b | index  progress of its build       (query/tables)
     r | id         a new random value whenever a cluster sets this counter                  (sequences.py)
     p | id         the counter that the last RESTART of this sequence has made             (sequences.py)
     f | id         field types that GraphQL shows of a collection
@@ -30,7 +30,7 @@ STATISTICS: Final = b"s"
 COUNTERS: Final = b"n"
 RESTARTS: Final = b"r"
 RESTART_COUNTERS: Final = b"p"
-UPKEEP: Final = b"u"
+MAINTENANCE: Final = b"u"
 SHOWN_FIELDS: Final = b"f"
 USAGES: Final = b"g"
 REVOKED: Final = b"x"
@@ -79,8 +79,8 @@ def meanings_key(number: int) -> bytes:
     return MEANINGS + number.to_bytes(ID_BYTES, "big")
 
 
-def upkeep_key(table: int) -> bytes:
-    return UPKEEP + table.to_bytes(ID_BYTES, "big")
+def maintenance_key(table: int) -> bytes:
+    return MAINTENANCE + table.to_bytes(ID_BYTES, "big")
 
 
 def draft_key(token: bytes) -> bytes:

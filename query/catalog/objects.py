@@ -584,7 +584,7 @@ class Table(PublicStruct, frozen=True):
         return (self.id, *[index.id for index in self.stored_indexes], *filter(None, (*marks, self.large_values_id)))
 
     @property
-    def needs_upkeep(self) -> bool:
+    def needs_maintenance(self) -> bool:
         """Whether the table has work for the background: an index to build, or rows that expire."""
         return any(index.state is IndexState.WRITE_ONLY or index.ttl_s is not None for index in self.indexes)
 

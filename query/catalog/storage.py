@@ -52,6 +52,7 @@ from phantomdb.query.catalog.keys import (
     counter_key,
     draft_key,
     id_prefix,
+    maintenance_key,
     meanings_key,
     object_key,
     restart_counter_key,
@@ -59,7 +60,6 @@ from phantomdb.query.catalog.keys import (
     revoked_key,
     shown_fields_key,
     statistics_key,
-    upkeep_key,
     usages_key,
 )
 from phantomdb.query.catalog.objects import (
@@ -160,7 +160,7 @@ def _save_objects(keys: TransactionKeySpace, before: Catalog, catalog: Catalog, 
     for number in catalog.objects.differences(before.objects):
         old, item = before.objects.get(number), catalog.objects.get(number)
         touched |= {key.target for key in set.union(*changed_keys(old, item))}
-        _mark_upkeep(keys, number, old, item)
+        _mark_maintenance(keys, number, old, item)
         _mark_dropped_user(keys, old, item)
         item = _save_usages(keys, old, _save_restart_counter(keys, old, _save_revoked(keys, old, item)))
         if item is not None:
@@ -267,14 +267,16 @@ def _stored_apart(database: Database) -> Database | None:
     )
 
 
-def _mark_upkeep(keys: TransactionKeySpace, number: int, old: CatalogObject | None, item: CatalogObject | None) -> None:
-    """Keeps a row for each table that needs upkeep. Opening the database thus learns whether there is work, without
-    loading the rest of the catalog."""
-    needed, needs = (isinstance(one, Table) and one.needs_upkeep for one in (old, item))
+def _mark_maintenance(
+    keys: TransactionKeySpace, number: int, old: CatalogObject | None, item: CatalogObject | None
+) -> None:
+    """Keeps a row for each table that needs maintenance. Opening the database thus learns whether there is work,
+    without loading the rest of the catalog."""
+    needed, needs = (isinstance(one, Table) and one.needs_maintenance for one in (old, item))
     if needs and not needed:
-        keys.put(upkeep_key(number), b"")
+        keys.put(maintenance_key(number), b"")
     elif needed and not needs:
-        keys.delete(upkeep_key(number))
+        keys.delete(maintenance_key(number))
 
 
 def _mark_dropped_user(keys: TransactionKeySpace, old: CatalogObject | None, item: CatalogObject | None) -> None:

@@ -1,4 +1,4 @@
-"""What all sessions of one database share to run statements: catalogs, sequences, layouts, upkeep,
+"""What all sessions of one database share to run statements: catalogs, sequences, layouts, maintenance,
 subscriptions, column copies, DuckDB.
 
     Database --- QueryEngine --< Session (sessions/) --- at most one transaction at a time
@@ -19,8 +19,8 @@ from weakref import WeakMethod
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.storage.file_names import COLUMN_COPIES
 from phantomdb.query import memory_account as account
+from phantomdb.query.catalog.maintenance import needs_maintenance
 from phantomdb.query.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table, View
-from phantomdb.query.catalog.upkeep import needs_upkeep
 from phantomdb.query.context import StatementContext
 from phantomdb.query.errors import UndefinedTable, WrongObjectType
 from phantomdb.query.executors.placement import Placement
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from phantomdb.query.planning.statistics import StatisticsCache
     from phantomdb.query.state.routines import Caller, CallingSession, DetachedRoutines
     from phantomdb.query.support.shortcuts import Shortcuts
-    from phantomdb.query.tables.upkeep import Upkeep
+    from phantomdb.query.tables.maintenance import Maintenance
 
 T = TypeVar("T")
 _LOCAL = Placement()
@@ -125,8 +125,8 @@ class QueryEngine:
         self._shared: dict[object, Any] = {}
         self._vector: VectorExecutor | None = None
         self._temporary: TemporaryFolder | None = None  # where statements spill
-        if needs_upkeep(store.engine):
-            _ = self.upkeep
+        if needs_maintenance(store.engine):
+            _ = self.maintenance
         if store.has_column_copies:
             _ = self.copies
 
@@ -163,12 +163,12 @@ class QueryEngine:
         return KeyHub(self.tables)
 
     @_Part
-    def upkeep(self) -> Upkeep:
+    def maintenance(self) -> Maintenance:
         """The background work on tables. It starts with this process's first definition, or at once if the database has
         work pending."""
-        from phantomdb.query.tables.upkeep import Upkeep
+        from phantomdb.query.tables.maintenance import Maintenance
 
-        return Upkeep(self.tables, self.background_context, lambda: self.placement.group_work())  # noqa: PLW0108
+        return Maintenance(self.tables, self.background_context, lambda: self.placement.group_work())  # noqa: PLW0108
 
     def detached_routines(self, caller: Caller | None = None, table: Table | None = None) -> DetachedRoutines:
         """Runs users' functions for work that has no session, with the role and settings of the session `caller`."""
@@ -316,8 +316,8 @@ class QueryEngine:
             close()
         for hub in filter(None, map(self.existing, ("live", "live_keys"))):
             hub.close()
-        if self.existing("upkeep") is not None:
-            self.upkeep.stop()
+        if self.existing("maintenance") is not None:
+            self.maintenance.stop()
         if self.existing("copies") is not None:
             self.copies.stop()
         if self._vector is not None:

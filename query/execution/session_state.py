@@ -393,7 +393,7 @@ class SessionState(SessionFields):
 
                 await_move(self.engine.tables, item.table)
             else:
-                self.engine.upkeep.build(item)
+                self.engine.maintenance.build(item)
 
     def probe(self) -> KeyTransaction:
         """Begins a separate transaction that sees what is committed by now. The caller must roll it back."""

@@ -54,7 +54,7 @@ def define(
     """See Session.define()."""
     from phantomdb.query.indexes.formats import with_key_formats
 
-    _ = session.engine.upkeep  # upkeep starts with the first definition
+    _ = session.engine.maintenance  # maintenance starts with the first definition
     rows = rows.unguarded
     if least is not Role.READER:
         require_defining(session)
@@ -67,7 +67,7 @@ def define(
     rows.require_no_deferred_triggers(partial(_is_reshaped, rows.catalog, change.catalog))
     _note_private(session, rows.catalog, change.catalog)
     for item in _changed(rows.catalog, change.catalog):
-        if isinstance(item, Table) and isinstance(old := rows.catalog.get(item.id), Table) and old.needs_upkeep:
+        if isinstance(item, Table) and isinstance(old := rows.catalog.get(item.id), Table) and old.needs_maintenance:
             from phantomdb.query.tables.sweep import sweep_before_change
 
             sweep_before_change(rows, item)

@@ -197,7 +197,7 @@ class SessionRoutines(Struct, eq=False):
 
 
 class DetachedRoutines:
-    """Runs functions where no session can be used: for the upkeep of indexes, and in the threads of the vector
+    """Runs functions where no session can be used: for the maintenance of indexes, and in the threads of the vector
     executor. They read what is committed, and change nothing. `open_session` takes the name of a database.
     `table`: the work is on this table, and so has the rights of its owner."""
 

@@ -113,7 +113,7 @@ class CappedLog:
 
     def _evict(self, totals: Totals) -> Totals:
         statement = RowStatement(self._rows)
-        writer = statement.writer(self._table.id, is_upkeep=True)
+        writer = statement.writer(self._table.id, is_maintenance=True)
         for key, entry in self._space.scan(self._entry_key(totals.evicted + 1), self._entries_stop):
             row_key = entry[_NUMBER.size :]
             writer.delete(row_key)

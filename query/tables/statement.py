@@ -35,16 +35,16 @@ class RowStatement:
         self._finishing: RowWriter | None = None  # the first writer, which finishes the work of all
 
     def writer(
-        self, table: int, *, is_upkeep: bool = False, keeps_log: bool = False, is_of_partition: bool = False
+        self, table: int, *, is_maintenance: bool = False, keeps_log: bool = False, is_of_partition: bool = False
     ) -> TableWriter:
-        """The statement's writer for the table, always the same. `is_upkeep`: the database itself rewrites or expires
-        rows, which fires no triggers. `keeps_log`: the caller tells the log of a capped collection of each change. May
-        raise UndefinedTable and, except for upkeep, the errors of require_changeable(). `is_of_partition`: see
-        TableRules.of_partition."""
+        """The statement's writer for the table, always the same. `is_maintenance`: the database itself rewrites or
+        expires rows, which fires no triggers. `keeps_log`: the caller tells the log of a capped collection of each
+        change. May raise UndefinedTable and, except for maintenance, the errors of require_changeable().
+        `is_of_partition`: see TableRules.of_partition."""
         writer = self._writers.get(table)
         if writer is None:
-            rules = rules_of(self.rows.layouts, self.rows.catalog, table, fires_triggers=not is_upkeep)
-            if not is_upkeep:
+            rules = rules_of(self.rows.layouts, self.rows.catalog, table, fires_triggers=not is_maintenance)
+            if not is_maintenance:
                 require_changeable(rules.table, keeps_log=keeps_log)
                 self.rows.use_for_writing(table)
             writer = self._writers[table] = (self.rows.writer_class() or TableWriter)(

@@ -112,7 +112,7 @@ def _remove(rows: RowTransaction, layout: TableLayout, row_keys: list[bytes]) ->
     removed = 0
     for some in statements:
         mark, statement = rows.transaction.core.mark(), RowStatement(rows)
-        writer = statement.writer(layout.table.id, is_upkeep=True)
+        writer = statement.writer(layout.table.id, is_maintenance=True)
         try:
             for row_key in some:
                 writer.delete(row_key)

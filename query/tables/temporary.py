@@ -4,8 +4,8 @@
 
 They are never saved. So other sessions neither see them nor bind statements again because of them, and they cause no
 conflicts with other commits. Their rows are in the store like all others, under ids that only the session knows. A row
-of upkeep (query/catalog/keys.py) records these ids, so that the next opening of the database removes what a crash has
-left behind. The row names the worker that has the session, if any, so that the owner can do that when it loses one.
+of maintenance (query/catalog/keys.py) records these ids, so that the next opening of the database removes what a crash
+has left behind. The row names the worker that has the session, if any, so that the owner can do that when it loses one.
 In a cluster a node claims the objects of its sessions in each term, by giving these rows, their *marks*, a new value.
 """
 
@@ -19,13 +19,13 @@ from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.query.catalog.catalog import Catalog
 from phantomdb.query.catalog.keys import (
     CATALOG_PREFIX,
-    UPKEEP,
+    MAINTENANCE,
     after,
     counter_key,
     id_range,
+    maintenance_key,
     restart_key,
     statistics_key,
-    upkeep_key,
 )
 from phantomdb.query.catalog.objects import TEMPORARY_SCHEMA, CatalogObject, Schema, Table
 from phantomdb.query.plans import plan
@@ -127,10 +127,10 @@ class TemporaryObjects:
         for number in self.marked_in.copy().keys() - old - _ids(self._committed):
             del self.marked_in[number]
         for number in new - old:
-            rows.catalog_space.put(upkeep_key(number), _made_by(worker))
+            rows.catalog_space.put(maintenance_key(number), _made_by(worker))
             self.marked_in[number] = rows.transaction.term
         for number in old - new:
-            _forget(rows, number, upkeep_key, statistics_key)
+            _forget(rows, number, maintenance_key, statistics_key)
 
     def unclaimed(self) -> list[int]:
         """The committed ids whose marks are of a term that is over. Any thread may call this."""
@@ -164,7 +164,7 @@ def left_marks(tables: TableStore, timestamp: int = 0) -> dict[int, bytes]:
     """The marks of the temporary objects at a timestamp (0: now), by id."""
     catalog = tables.catalogs.as_of(timestamp)
     with KeySpace(tables.store.engine, CATALOG_PREFIX).snapshot_at(timestamp) as snapshot:
-        marks = {int.from_bytes(key[1:], "big"): value for key, value in snapshot.scan(UPKEEP, after(UPKEEP))}
+        marks = {int.from_bytes(key[1:], "big"): value for key, value in snapshot.scan(MAINTENANCE, after(MAINTENANCE))}
     return {number: value for number, value in marks.items() if catalog.get(number) is None}
 
 
@@ -175,7 +175,7 @@ def left_ids(tables: TableStore, worker: int = 0) -> list[int]:
 
 def renew_marks(rows: RowTransaction, ids: list[int]) -> bool:
     """Gives the marks a new value. Returns False, and writes nothing, if one is gone."""
-    keys = list(map(upkeep_key, ids))
+    keys = list(map(maintenance_key, ids))
     if any(rows.catalog_space.get(key) is None for key in keys):
         return False
     for key in keys:
@@ -185,10 +185,12 @@ def renew_marks(rows: RowTransaction, ids: list[int]) -> bool:
 
 def remove_unclaimed(rows: RowTransaction, marks: Mapping[int, bytes]) -> None:
     """Removes the objects whose marks still have these values."""
-    remove_left(rows, [number for number, mark in marks.items() if rows.catalog_space.get(upkeep_key(number)) == mark])
+    remove_left(
+        rows, [number for number, mark in marks.items() if rows.catalog_space.get(maintenance_key(number)) == mark]
+    )
 
 
 def remove_left(rows: RowTransaction, ids: list[int]) -> None:
     rows.delete_ranges(map(id_range, ids))
     for number in ids:
-        _forget(rows, number, upkeep_key, statistics_key, counter_key, restart_key)
+        _forget(rows, number, maintenance_key, statistics_key, counter_key, restart_key)

@@ -23,8 +23,8 @@ from phantomdb.query.support.library_contents import service
 
 if TYPE_CHECKING:
     from phantomdb.query.catalog.catalog import Catalog
+    from phantomdb.query.tables.maintenance import Maintenance
     from phantomdb.query.tables.rows import RowTransaction, TableStore
-    from phantomdb.query.tables.upkeep import Upkeep
 
 LOGGER = "phantomdb.indexes"
 T = TypeVar("T")
@@ -34,7 +34,7 @@ class _Engine(Protocol):
     tables: TableStore
 
     @property
-    def upkeep(self) -> Upkeep: ...
+    def maintenance(self) -> Maintenance: ...
 
 
 class _Session(Protocol):
@@ -58,7 +58,7 @@ def rebuild_outdated(engine: _Engine, open_session: Callable[[str], _Session]) -
         except PhantomError as error:
             _report(engine, table, number, error)
     if keys:
-        engine.upkeep.resume_builds()
+        engine.maintenance.resume_builds()
     warn_of_stems(engine)
 
 
@@ -69,7 +69,7 @@ def warn_of_stems(engine: _Engine) -> None:
             import logging
 
             logging.getLogger(LOGGER).warning(message)
-            engine.upkeep.note_outdated(table.id, STEMS, message)
+            engine.maintenance.note_outdated(table.id, STEMS, message)
 
 
 def _rebuild(session: _Session, table: int, number: int, rows: RowTransaction) -> None:
@@ -96,4 +96,4 @@ def _report(engine: _Engine, table: Table, number: int, error: PhantomError) -> 
         f'No row is lost. Mend the cause, then run REINDEX TABLE "{table.name}"'
     )
     logging.getLogger(LOGGER).warning(message)
-    engine.upkeep.note_outdated(table.id, number, message)
+    engine.maintenance.note_outdated(table.id, number, message)

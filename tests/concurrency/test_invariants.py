@@ -62,7 +62,7 @@ def bank(path: Path, *, threads: int, transfers: int, seed: int = 1, **options: 
                 assert total(txn.kv.scan()) == ACCOUNTS * BALANCE
             time.sleep(0.002)
 
-        def upkeep() -> None:
+        def maintenance() -> None:
             db.flush()
             db.compact()
             time.sleep(0.005)
@@ -87,7 +87,7 @@ def bank(path: Path, *, threads: int, transfers: int, seed: int = 1, **options: 
                 *(counted(move_money(worker)) for worker in range(threads)),
                 and_then(all_done, stop),
                 until(stop, audit),
-                until(stop, upkeep),
+                until(stop, maintenance),
             ]
         )
         assert total(db.kv.scan()) == ACCOUNTS * BALANCE

@@ -122,7 +122,7 @@ def read_write_close(path: Path, seconds: float, *, readers: int = 4, **options:
 
         return work
 
-    def upkeep() -> None:
+    def maintenance() -> None:
         try:
             while True:
                 db.flush()
@@ -140,7 +140,7 @@ def read_write_close(path: Path, seconds: float, *, readers: int = 4, **options:
             db.close()
 
     workers = [Reader(db, seed) for seed in range(readers)]
-    run_together([*(worker.work for worker in workers), write(0), write(1), upkeep, close])
+    run_together([*(worker.work for worker in workers), write(0), write(1), maintenance, close])
     with phantomdb.open(path, **{**SMALL, **options}) as db:
         for number in range(KEY_COUNT):
             # what was under way when it closed may be there

@@ -171,7 +171,7 @@ def list_append(path: Path, threads: int, transactions: int, seed: int, **option
         workers = [ListAppend(db, seed * 100 + number, names) for number in range(threads)]
         stop = threading.Event()
 
-        def upkeep() -> None:
+        def maintenance() -> None:
             db.flush()
             db.compact()
             time.sleep(0.005)
@@ -184,7 +184,7 @@ def list_append(path: Path, threads: int, transactions: int, seed: int, **option
                 done.acquire()
 
         counted = [lambda work=work: (work(), done.release()) for work in working]
-        run_together([*counted, and_then(all_done, stop), until(stop, upkeep)])
+        run_together([*counted, and_then(all_done, stop), until(stop, maintenance)])
         final = {key: decode(value) for key, value in db.kv.scan()}
     history = [transaction for worker in workers for transaction in worker.history]
     check_history(history, final)

@@ -259,7 +259,7 @@ def difference(found: State, expected: State) -> str:
 
 
 def wait_for_builds(db: phantomdb.Database) -> None:
-    """The thread of the upkeep goes on with what a crash left unfinished."""
+    """The thread of the maintenance goes on with what a crash left unfinished."""
     _ = db.queries
     deadline = time.monotonic() + BUILD_TIMEOUT_S
     while db.stats()["index_builds"]:

@@ -133,8 +133,8 @@ def test_a_copy_as_of_a_moment_has_the_keys_of_then(place: Place, seed: int) -> 
                 case "ingest":
                     model[key] = model[stop] = b"%d" % step
                     db.ingest([(key, model[key]), (stop, model[stop])])
-                case upkeep:
-                    getattr(db, upkeep)()
+                case maintenance:
+                    getattr(db, maintenance)()
             states[db.timestamp] = dict(model)
         for moment in choose.sample(sorted(states.keys() - {0}), 8):
             with db.copy(place(), as_of=moment, durability="none") as copy:

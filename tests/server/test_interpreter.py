@@ -13,7 +13,7 @@ import pytest
 from websockets.sync.client import connect
 
 from phantomdb.server import interpreter
-from phantomdb.server.admission import slots as slots
+from phantomdb.server.admission import slots
 from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.interpreter import SwitchInterval
 from tests.support.server.served import served

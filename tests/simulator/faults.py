@@ -222,7 +222,7 @@ class Faults(ProcessFaults[Machine]):
         machine.raft.step(heartbeat, machine.now())
         machine.log.end_sync(machine.log.begin_sync())
 
-    # ---- upkeep that may come at any time --------------------------------------------------------
+    # ---- maintenance that may come at any time --------------------------------------------------------
 
     def compact(self) -> None:
         self._some_machine().compact()

@@ -290,40 +290,40 @@ MUTATIONS = {
     ),
     # tables
     "opening does not resume index builds": Mutation(
-        "query/tables/upkeep.py",
+        "query/tables/maintenance.py",
         "unfinished_builds(tables.catalogs.as_of(0)), left_ids",
         "[], left_ids",
-        "tests/query/tables/test_upkeep.py::test_opening_goes_on_with_a_build",
+        "tests/query/tables/test_maintenance.py::test_opening_goes_on_with_a_build",
     ),
     "an index build that a crash interrupted stays unfinished": Mutation(
-        "query/tables/upkeep.py",
+        "query/tables/maintenance.py",
         "unfinished_builds(tables.catalogs.as_of(0)), left_ids",
         "[], left_ids",
         "tests/crash/test_definitions_sweep.py::test_sampled_crashes_leave_whole_definitions",
     ),
     "an index build that fails is forgotten": Mutation(
-        "query/tables/upkeep.py",
+        "query/tables/maintenance.py",
         "self._waiting.append(item)\n                self._condition.notify_all()\n            raise",
         "pass\n            raise",
-        "tests/query/tables/test_upkeep.py::test_create_index_is_shown_and_handed_over",
+        "tests/query/tables/test_maintenance.py::test_create_index_is_shown_and_handed_over",
     ),
     "the sweeper keeps a delete that a foreign key refused": Mutation(
         "query/tables/sweep.py",
         "rows.transaction.core.rollback_to(mark)",
         "pass",
-        "tests/query/tables/test_upkeep.py::test_the_sweeper_obeys_foreign_keys",
+        "tests/query/tables/test_maintenance.py::test_the_sweeper_obeys_foreign_keys",
     ),
     "the sweeper leaves deferred checks deferred": Mutation(
         "query/tables/sweep.py",
         "rows.pending.set_mode(None, False)",
         "pass",
-        "tests/query/tables/test_upkeep.py::test_the_sweeper_obeys_foreign_keys",
+        "tests/query/tables/test_maintenance.py::test_the_sweeper_obeys_foreign_keys",
     ),
     "the sweeper removes rows that have not expired": Mutation(
         "query/tables/sweep.py",
         "not layout.expiry.is_alive(row, rows.now)",
         "True",
-        "tests/query/tables/test_upkeep.py::test_a_row_that_is_alive_is_never_removed",
+        "tests/query/tables/test_maintenance.py::test_a_row_that_is_alive_is_never_removed",
     ),
     "changes are decoded by the first catalog": Mutation(
         "query/tables/changes.py",

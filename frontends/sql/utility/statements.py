@@ -1,4 +1,4 @@
-"""Statements that are neither queries, nor changes of rows, nor definitions: transactions, locks, upkeep.
+"""Statements that are neither queries, nor changes of rows, nor definitions: transactions, locks, maintenance.
 COPY, EXPLAIN, SET, prepared statements and cursors have modules of their own.
 
 A statement that PostgreSQL's parser knows, but no handler here, is refused by its first word.
@@ -177,7 +177,7 @@ def _lock(sql: BaseSqlSession, _statement: Statement, node: pg.LockStmt, _parame
     return Result(tag="LOCK TABLE")
 
 
-# -------------------------------------------------------------------- upkeep
+# -------------------------------------------------------------------- maintenance
 
 
 def _require_alone(sql: BaseSqlSession, what: str) -> None:

@@ -23,13 +23,13 @@ from phantomdb.client.awaited.tasks import Tasks
 from phantomdb.client.awaited.transactions import AwaitedTransaction
 from phantomdb.client.connection import Connection
 from phantomdb.client.key_values import KeyReader, KeyValue, RemoteSnapshot, Snapshot
+from phantomdb.client.maintenance import value_of
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Awaited
 from phantomdb.client.statements import Parameters
 from phantomdb.client.streams import Feed
 from phantomdb.client.transactions import settings_now
 from phantomdb.client.turns import Attempts
-from phantomdb.client.upkeep import value_of
 from phantomdb.core.storage.timestamps import AsOf
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation
 from phantomdb.core.support.generators import generator_of_block

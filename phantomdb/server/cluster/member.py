@@ -66,7 +66,7 @@ from phantomdb.embedded.database import Database
 from phantomdb.protocol.errors import NodeRemoved, NumberTaken
 from phantomdb.protocol.questions import ask_once
 from phantomdb.protocol.sockets import shown
-from phantomdb.query.catalog.upkeep import needs_upkeep
+from phantomdb.query.catalog.maintenance import needs_maintenance
 from phantomdb.server.backups.in_groups import GroupBackups
 from phantomdb.server.cluster import status
 from phantomdb.server.cluster.comparison import Comparison
@@ -161,7 +161,7 @@ class Member(MemberView):
         self.temporary_tables = TemporaryTables(lambda: served.database, lambda: self.members, self.require)
         self._restoring = Restoring()
         self._fresh_at = float("-inf")  # all commits before this time are readable here
-        self._resumed: Term | None = None  # the last term whose upkeep has begun
+        self._resumed: Term | None = None  # the last term whose maintenance has begun
         self._rebuilt: tuple[Term | None, int] = None, 0  # ... and the format in which outdated indexes were looked for
         self.supervisor.repeat("joining", self._join_again)
         self.supervisor.repeat("upkeep", self._keep_up)
@@ -394,7 +394,7 @@ class Member(MemberView):
 
     def _look_after_database(self) -> None:
         self.node.log.store.raise_format(self.allowed_format())  # the leader may define what only it has
-        self._resume_upkeep()
+        self._resume_maintenance()
         if self.node.root.is_leading:
             self._sharding.tick()
 
@@ -416,7 +416,7 @@ class Member(MemberView):
 
         shard_tables(self._served.database.queries.tables, note)
 
-    def _resume_upkeep(self) -> None:
+    def _resume_maintenance(self) -> None:
         """Take over what the last leader has left: builds of indexes, expired rows. Also remove the expired
         rows of tables that followers define, and end the builds of a follower that is lost."""
         database = self._served.database
@@ -429,12 +429,12 @@ class Member(MemberView):
         if (term is not self._rebuilt[0] or allowed > self._rebuilt[1]) and allowed >= FORMAT_OF_DEFINITIONS:
             self._rebuilt = term, allowed
             threading.Thread(target=_rebuild_outdated, args=(database,), name="phantomdb-rebuild", daemon=True).start()
-        if needs_upkeep(database.store.engine):
-            upkeep = database.queries.upkeep  # its thread begins
+        if needs_maintenance(database.store.engine):
+            maintenance = database.queries.maintenance  # its thread begins
             if is_new:
-                upkeep.resume(term.first_ts)
+                maintenance.resume(term.first_ts)
             if has_lost:
-                upkeep.resume_builds()
+                maintenance.resume_builds()
 
     def _note_leadership(self, _replica: object) -> None:
         self.leadership_changes += 1

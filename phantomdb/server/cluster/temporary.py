@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from phantomdb.cluster.members import FORMAT_OF_CLAIMS, Members
 from phantomdb.core.errors import NotLeader, SnapshotTooOld
 from phantomdb.query.activity.backends import Backends
-from phantomdb.query.catalog.upkeep import needs_upkeep
+from phantomdb.query.catalog.maintenance import needs_maintenance
 from phantomdb.query.tables.temporary import TemporaryObjects, left_marks, remove_unclaimed, renew_marks
 from phantomdb.query.tables.work import run_step
 
@@ -53,7 +53,7 @@ class TemporaryTables:
 
     def turn(self) -> None:
         database = self._database()
-        if not needs_upkeep(database.store.engine):
+        if not needs_maintenance(database.store.engine):
             return
         for backend in database.queries.shared(Backends).all() if self.outlive_terms else ():
             for session in backend.sessions if backend.is_connected else ():

@@ -114,8 +114,8 @@ async def rollback(call: Call[None]) -> Response:
 
 
 async def _end(call: Call[None], work: Callable[[OpenTransaction], None]) -> Outcome:
-    """Ends the transaction by `work`, which takes no admission slot since others may wait for its locks. If it has ended
-    before, returns how. Raises NotFound if that is not known."""
+    """Ends the transaction by `work`, which takes no admission slot since others may wait for its locks. If it has
+    ended before, returns how. Raises NotFound if that is not known."""
     service, token = call.service, call.path.token
     caller = service.caller(call.request)
     try:

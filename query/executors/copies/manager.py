@@ -1,4 +1,4 @@
-"""The copies of one database: which tables get one, and their upkeep.
+"""The copies of one database: which tables get one, and their maintenance.
 
 A table gets a copy with the first report over many rows, so that the second is fast. Else it gets one when a scan reads
 the same columns as an earlier one, since such a query tends to come again; scans of other columns each time must first
@@ -302,7 +302,7 @@ class ColumnCopies:
     def _work(self) -> contextlib.AbstractContextManager[DuckConnection]:
         return self._engine.vector.work()
 
-    # ---------------------------------------------------------------- upkeep
+    # ---------------------------------------------------------------- maintenance
 
     def _start(self) -> None:
         if self._thread is None:
@@ -322,7 +322,7 @@ class ColumnCopies:
                 saved_at = time.monotonic()
 
     def tend(self, *, saves: bool) -> None:
-        """One round of upkeep."""
+        """One round of maintenance."""
         copies = self.all()
         self.changes.advance(UNUSED_CHANGES + sum(copy.row_count for copy in copies) // 2)
         catalog = self._engine.tables.catalogs.as_of(0)
@@ -404,8 +404,8 @@ class ColumnCopies:
                 self._engine.vector.close_idle()  # their prepared statements keep the file open
 
     def stop(self) -> None:
-        """Begins no more work, and waits for the upkeep to end its round, since a copy whose change is interrupted is
-        lost."""
+        """Begins no more work, and waits for the maintenance to end its round, since a copy whose change is interrupted
+        is lost."""
         self._stopped.set()
         if self._thread is not None and self._thread is not threading.current_thread():
             self._thread.join(STOP_S)
@@ -427,7 +427,7 @@ class ColumnCopies:
         self.changes.close()
 
     def discard_all(self) -> None:
-        """Ends the upkeep, and discards all copies."""
+        """Ends the maintenance, and discards all copies."""
         self.stop()
         for copy in self.all():
             with copy.lock:

@@ -199,7 +199,7 @@ class VectorExecutor:
 
     @contextlib.contextmanager
     def work(self) -> Iterator[DuckConnection]:
-        """A connection for the upkeep of copies. stop() and close() interrupt it. May raise DatabaseClosed."""
+        """A connection for the maintenance of copies. stop() and close() interrupt it. May raise DatabaseClosed."""
         with self._calls.one():
             connection = self._take_connection()
             watch = Watch(connection, Cancellation())

@@ -40,7 +40,7 @@ def restem(rows: RowTransaction, table: Table, column: Column) -> bool:
         return ((restemmed(vector, texts, language), place) for vector, texts, place in filled(found))
 
     def write(found: Iterable[Row]) -> None:
-        writer = RowStatement(rows).writer(table.id, is_upkeep=True)
+        writer = RowStatement(rows).writer(table.id, is_maintenance=True)
         update = RowUpdate(writer.rules.updating((layout.positions[column.id],)), rows.sequences)
         update.run(writer.core, rows, ((new.vector, *place) for new, place in renewed(found) if new and new.changes))
 

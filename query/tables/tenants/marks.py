@@ -45,7 +45,7 @@ def _keys_around(catalog: Catalog, numbers: Iterable[int]) -> Iterator[tuple[Tab
 
 def mark_parents(rows: RowTransaction, item: MarkParents) -> None:
     """Looks for the parent of each row as its insert would, and accepts that it may have none."""
-    writer = RowStatement(rows).writer(item.table, is_upkeep=True)
+    writer = RowStatement(rows).writer(item.table, is_maintenance=True)
     reference = next(reference for reference in writer.rules.parents if reference.key.name == item.name)
     for row in writer.expecting(row for _, row in rows.scan(writer.layout)):
         if (key := reference.parent_key(row)) and not reference.parent_exists(rows.transaction.core, rows, key):

@@ -188,7 +188,7 @@ def _is_small(rows: RowTransaction, table: int, groups: GroupWork | None) -> boo
 
 def _build_all(rows: RowTransaction, item: BuildIndex, groups: GroupWork | None) -> None:
     layout = rows.layout(item.table)
-    writer, index = RowStatement(rows).writer(item.table, is_upkeep=True), layout.index(item.index)
+    writer, index = RowStatement(rows).writer(item.table, is_maintenance=True), layout.index(item.index)
     start, stop = layout.range()
     going_on = None if groups is not None and _add_selected_entries(rows, writer, index, groups) else start
     while going_on is not None:
@@ -374,7 +374,7 @@ def build_share(
         if rule_of(rows, item.table) != share.rule:
             return None
         statement = RowStatement(rows)
-        writer, total = statement.writer(item.table, is_upkeep=True), 0
+        writer, total = statement.writer(item.table, is_maintenance=True), 0
         while True:  # a commit for a few entries would move more bytes than they have
             with routing.fetching.confined(_ROWS + start, _ROWS + stop, share.hash_slots):
                 count, reached = _add_entries(rows, writer, writer.layout.index(item.index), start, stop, most)
@@ -408,7 +408,9 @@ def _batch(
     if (built := rounds.run(rows, start, stop)) is None:
         statement = RowStatement(rows)
         built = Built(
-            *_add_entries(rows, statement.writer(table, is_upkeep=True), layout.index(index), start, stop, BATCH_ROWS)
+            *_add_entries(
+                rows, statement.writer(table, is_maintenance=True), layout.index(index), start, stop, BATCH_ROWS
+            )
         )
         statement.finish()
     count, reached = built

@@ -71,7 +71,7 @@ def transfer_rows(rows: RowTransaction, item: TransferRows) -> None:
 
 def _transfer(rows: RowTransaction, item: TransferRows) -> None:
     statement, core, layout = RowStatement(rows), rows.transaction.core, rows.layouts.of(item.before)
-    target = None if item.target is None else statement.writer(item.target, is_upkeep=True).rules
+    target = None if item.target is None else statement.writer(item.target, is_maintenance=True).rules
     columns = [value_of(column_named(item.before, column.name)) for column in (target.table.columns if target else ())]
 
     def write(found: Iterable[Row]) -> None:
@@ -81,7 +81,7 @@ def _transfer(rows: RowTransaction, item: TransferRows) -> None:
                 insert = RowInsert(target.inserting(tuple(range(len(columns)))), rows.sequences)
                 insert.run(core, rows, [row[2:] for row in page], unfinished=statement.unfinished_for(target.number))
             if item.condition is not None:
-                delete = RowDelete(statement.writer(item.table, is_upkeep=True).rules.deleting(), rows.sequences)
+                delete = RowDelete(statement.writer(item.table, is_maintenance=True).rules.deleting(), rows.sequences)
                 delete.run(core, rows, page, unfinished=statement.unfinished_for(item.table))
 
     for keys in _key_ranges(layout, item.condition):

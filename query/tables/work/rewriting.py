@@ -21,7 +21,7 @@ from phantomdb.query.tables.writer import TableWriter
 
 
 def fill(rows: RowTransaction, item: FillColumn) -> None:
-    writer = RowStatement(rows).writer(item.table, is_upkeep=True)
+    writer = RowStatement(rows).writer(item.table, is_maintenance=True)
     change = RowUpdate(writer.rules.updating((writer.layout.positions[item.column],)), rows.sequences)
 
     def write(found: Iterable[Row]) -> None:
@@ -45,7 +45,7 @@ def _writer_as(rows: RowTransaction, table: Table) -> TableWriter:
     catalog = rows.catalog
     rows.catalog = catalog.with_object(table)
     try:
-        return RowStatement(rows).writer(table.id, is_upkeep=True)
+        return RowStatement(rows).writer(table.id, is_maintenance=True)
     finally:
         rows.catalog = catalog
 
@@ -56,7 +56,7 @@ def rewrite(rows: RowTransaction, item: RewriteRows) -> None:
         rows.delete_ranges(map(id_range, item.before.stored_ids))
         return
     statement = RowStatement(rows)
-    before, writer = TableLayout(item.before), statement.writer(item.after.id, is_upkeep=True)
+    before, writer = TableLayout(item.before), statement.writer(item.after.id, is_maintenance=True)
     columns = [value_of(item.before.column_by_id(number)) for number in writer.layout.positions]
     inserting = writer.rules.inserting(tuple(range(len(columns))))
     keeps_row_ids = before.has_hidden_key and writer.layout.has_hidden_key

@@ -56,7 +56,7 @@ def _validate_key(rows: RowTransaction, table: Table, key: ForeignKey, groups: G
         return
     layout, core = rows.layout(table.id), rows.transaction.core
     reference = new_reference(layout, key, rows.layout(key.target))
-    writer = RowStatement(rows).writer(table.id, is_upkeep=True) if core.engine.has_rules else None
+    writer = RowStatement(rows).writer(table.id, is_maintenance=True) if core.engine.has_rules else None
     read = reference.child_positions
     columns = [value_of(table.columns[position]) for position in read]
     as_row = picker([read.index(at) if at in read else len(read) for at in range(len(table.columns))])

@@ -145,9 +145,9 @@ def test_a_follower_builds_an_index_and_has_temporary_tables(at: list[Any]) -> N
 
 def test_the_leader_removes_rows_whose_expiry_a_follower_has_defined(cluster: list[Nearby], at: list[Any]) -> None:
     at[1].collection("event").create_index("at", expireAfterSeconds=3600)
-    eventually(lambda: cluster[0].host.database.queries.existing("upkeep"))
+    eventually(lambda: cluster[0].host.database.queries.existing("maintenance"))
     at[1].collection("event").insert_one({"at": datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)})
-    assert cluster[0].host.database.queries.upkeep.sweep().removed <= 1
+    assert cluster[0].host.database.queries.maintenance.sweep().removed <= 1
     assert one(at[2], "SELECT count(*) FROM event") == 0
 
 

@@ -291,5 +291,5 @@ def test_a_new_leader_finishes_index_builds(pair: Pair) -> None:
     is_valid = "SELECT indisvalid FROM pg_index WHERE indexrelid = 'by_id'::regclass"
     pair.elect(1)
     assert not one(second.sql(is_valid))
-    second.queries.upkeep.resume(second.store.term.first_ts)
+    second.queries.maintenance.resume(second.store.term.first_ts)
     eventually(lambda: one(second.sql(is_valid)))

@@ -110,7 +110,7 @@ def test_statements_sweeps_and_commits_go_by_the_clusters_time(
             before = db.timestamp
             db.sql("DELETE FROM session WHERE id = 1")
             root = cluster.nodes[1].host.database
-            assert root.queries.upkeep.sweep().removed <= 1
+            assert root.queries.maintenance.sweep().removed <= 1
             root.store.compact()
             assert db.sql(f"SELECT count(*) FROM session AS OF SYSTEM TIME '{before}'").fetchone() == (8,)
             assert db.sql("SELECT count(*) FROM session").fetchone() == (7,)

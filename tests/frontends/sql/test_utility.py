@@ -1,4 +1,4 @@
-"""Transactions, settings, prepared statements and upkeep as SQL; Database.sql and Transaction.sql."""
+"""Transactions, settings, prepared statements and maintenance as SQL; Database.sql and Transaction.sql."""
 
 from __future__ import annotations
 
@@ -354,7 +354,7 @@ def test_discard_all_resets_the_session(sql: SqlSession) -> None:
         sql.execute("BEGIN; DISCARD ALL")
 
 
-# -------------------------------------------------------------------- upkeep, and what is not there
+# -------------------------------------------------------------------- maintenance, and what is not there
 
 
 def test_checkpoint_and_vacuum_run_outside_transactions(sql: SqlSession, database: phantomdb.Database) -> None:

@@ -230,7 +230,7 @@ ends = st.lists(st.sampled_from(["commit", "commit", "rollback", "reopen"]), min
 
 
 def opened(disk: MemoryFileSystem) -> tuple[phantomdb.Database, CatalogCache]:
-    with mock.patch("phantomdb.embedded.instance.needs_upkeep", return_value=False):  # nobody builds the indexes
+    with mock.patch("phantomdb.embedded.instance.needs_maintenance", return_value=False):  # nobody builds the indexes
         db = databases.opened(disk)
     return db, CatalogCache(db.store, SequenceStore(db.store).new_id, upgraded)
 

@@ -147,7 +147,7 @@ def test_a_feed_reports_swept_rows_as_deletes(kept: phantomdb.Database) -> None:
     assert table is not None
     house.index(table.id, 2, ttl_s=60.0)
     start = kept.timestamp
-    kept.queries.upkeep.sweep()
+    kept.queries.maintenance.sweep()
     (((name, key, old, new),),) = seen(kept, since=start)
     assert (name, key, new) == ("session", (1,), None)
     assert isinstance(old["seen"], datetime.datetime)

@@ -283,7 +283,7 @@ class Model:
             transaction.state, count = transaction.savepoints.pop()
             del transaction.written[count:]
 
-    # ---------------------------------------------------------------- upkeep
+    # ---------------------------------------------------------------- maintenance
 
     def flush(self, operation: Operation, answer: Any, place: Place) -> None:
         require(operation, answer, DONE)

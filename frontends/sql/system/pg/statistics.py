@@ -74,13 +74,13 @@ def _indexes(context: VirtualContext) -> Iterator[Row]:
 _RELATION = "relid oid, schemaname name, relname name"
 _INDEX = "relid oid, indexrelid oid, schemaname name, relname name, indexrelname name"
 _WORK = _counters("seq_scan seq_tup_read idx_scan idx_tup_fetch n_tup_ins n_tup_upd n_tup_del n_tup_hot_upd")
-_UPKEEP = f"""{_counters("n_live_tup n_dead_tup n_mod_since_analyze n_ins_since_vacuum")}, last_vacuum timestamptz,
+_MAINTENANCE = f"""{_counters("n_live_tup n_dead_tup n_mod_since_analyze n_ins_since_vacuum")}, last_vacuum timestamptz,
     last_autovacuum timestamptz, last_analyze timestamptz, last_autoanalyze timestamptz,
     {_counters("vacuum_count autovacuum_count analyze_count autoanalyze_count")}"""
 _BLOCKS = ", ".join(_counters(f"{part}_blks_read {part}_blks_hit") for part in ("heap", "idx", "toast", "tidx"))
 
 for _name, _make, _columns in (
-    ("stat_{}_tables", _tables_with_sizes, f"{_RELATION}, {_WORK}, {_UPKEEP}"),
+    ("stat_{}_tables", _tables_with_sizes, f"{_RELATION}, {_WORK}, {_MAINTENANCE}"),
     ("stat_xact_{}_tables", _tables, f"{_RELATION}, {_WORK}"),
     ("statio_{}_tables", _tables, f"{_RELATION}, {_BLOCKS}"),
     ("stat_{}_indexes", _indexes, f"{_INDEX}, {_counters('idx_scan idx_tup_read idx_tup_fetch')}"),

@@ -13,7 +13,7 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.storage.engine import KeySpace
 from phantomdb.query import errors as e
-from phantomdb.query.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, UPKEEP, after, counter_key
+from phantomdb.query.catalog.keys import CATALOG_PREFIX, MAINTENANCE, ROWS_PREFIX, after, counter_key
 from phantomdb.query.roles import Role
 from tests.support.waiting import until
 
@@ -40,7 +40,7 @@ def left(db: phantomdb.Database) -> int:
         1
         for key, _ in KeySpace(engine, ROWS_PREFIX).scan(None, None)
         if tables.get(int.from_bytes(key[:4], "big")) is None
-    ) + sum(1 for _ in KeySpace(engine, CATALOG_PREFIX).scan(UPKEEP, after(UPKEEP)))
+    ) + sum(1 for _ in KeySpace(engine, CATALOG_PREFIX).scan(MAINTENANCE, after(MAINTENANCE)))
 
 
 def test_a_temporary_table_works_like_any_table(db: phantomdb.Database) -> None:

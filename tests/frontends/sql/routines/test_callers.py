@@ -1,4 +1,4 @@
-"""Functions and triggers for all who call them: each language and way in, subscriptions, the upkeep of indexes."""
+"""Functions and triggers for all who call them: each language and way in, subscriptions, the maintenance of indexes."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from phantomdb.query.executors.copies import making, manager
 
 @pytest.fixture
 def patient(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Queries wait for a copy however busy the machine is, and upkeep happens only when a test asks for it."""
+    """Queries wait for a copy however busy the machine is, and maintenance happens only when a test asks for it."""
     monkeypatch.setattr(making, "WAIT_S", 600.0)
     monkeypatch.setattr(manager, "TICK_S", 3600.0)
 

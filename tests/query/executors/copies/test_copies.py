@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.one_worker("looks at the copies of o
 
 
 def tend(db: phantomdb.Database) -> None:
-    """A round of upkeep, and the copies that it has begun."""
+    """A round of maintenance, and the copies that it has begun."""
     db.queries.copies.tend(saves=False)
     for demand in list(db.queries.copies._demands.values()):
         assert (making := demand.making) is None or making.has_ended.wait(120)
@@ -359,7 +359,7 @@ def test_a_pipeline_reads_fields_from_a_copy_that_follows_updates(db: phantomdb.
     assert ages() == [9_999, 10_002, 10_000]
 
 
-# -------------------------------------------------------------------- upkeep
+# -------------------------------------------------------------------- maintenance
 
 
 def test_an_unused_copy_closes_its_feed(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -398,7 +398,7 @@ def test_a_commit_too_large_for_the_feed_renews_the_copy(
     assert by_copy(db) == [(ROWS, ROWS + 100)] and made(db) == 2
 
 
-def test_upkeep_applies_many_changes_and_renews_a_worn_copy(
+def test_maintenance_applies_many_changes_and_renews_a_worn_copy(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(manager, "PENDING_CHANGES", 100)

@@ -42,7 +42,7 @@ def test_a_stored_copy_is_reused_after_reopening(db: phantomdb.Database, tmp_pat
 
 
 @pytest.mark.usefixtures("eager")
-def test_closing_lets_the_upkeep_finish_its_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_closing_lets_the_maintenance_finish_its_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, value in (("TICK_S", 0.01), ("PENDING_CHANGES", 0), ("STOP_S", 600.0)):
         monkeypatch.setattr(manager, name, value)
     has_begun, update = threading.Event(), writes.update

@@ -28,7 +28,7 @@ from phantomdb.core.errors import DatabaseClosed, SnapshotTooOld
 from phantomdb.core.support import clock
 from phantomdb.query import context
 from phantomdb.query.catalog.catalog import Catalog
-from phantomdb.query.catalog.keys import CATALOG_PREFIX, UPKEEP, after
+from phantomdb.query.catalog.keys import CATALOG_PREFIX, MAINTENANCE, after
 from phantomdb.query.catalog.objects import Table
 from phantomdb.query.catalog.work import BuildIndex
 from phantomdb.query.indexes.formats import outdated
@@ -49,7 +49,7 @@ class _Stopped(Exception):
     """Raised to end the thread."""
 
 
-class Upkeep:
+class Maintenance:
     """Created before the first definition, so any unfinished work found at that point is from an earlier process. A
     node of a cluster looks for unfinished work in resume() instead."""
 
@@ -72,7 +72,7 @@ class Upkeep:
         self._outdated: dict[tuple[int, int], str] = {}  # why a key could not be built again, by table and key
         self._swept = Swept()
         self._is_sweep_due = bool(tables.store.options.sweep_interval_s)
-        self._thread = threading.Thread(target=self._loop, name="phantomdb-upkeep", daemon=True)
+        self._thread = threading.Thread(target=self._loop, name="phantomdb-maintenance", daemon=True)
         self._thread.start()
 
     def resume(self, first_ts: int) -> None:
@@ -131,7 +131,7 @@ class Upkeep:
         """Removes all rows that have expired by now."""
         keys = KeySpace(self._tables.store.engine, CATALOG_PREFIX)
         total = Swept()
-        for key, _ in keys.scan(UPKEEP, after(UPKEEP)):
+        for key, _ in keys.scan(MAINTENANCE, after(MAINTENANCE)):
             table = int.from_bytes(key[1:], "big")
             with self._context(table):
                 swept = sweep_table(self._tables, table, check)
@@ -141,7 +141,7 @@ class Upkeep:
         return total
 
     def statistics(self) -> dict[str, object]:
-        """Returns the entries that upkeep adds to stats()."""
+        """Returns the entries that maintenance adds to stats()."""
         catalog = self._tables.catalogs.as_of(0)
         with self._condition:
             running, waiting = dict(self._running), list(self._waiting)

@@ -18,9 +18,9 @@ from phantomdb.core.storage.filesystems import MemoryFileSystem
 from phantomdb.query.catalog import constraints, definition
 from phantomdb.query.catalog.catalog import PUBLIC_ID
 from phantomdb.query.catalog.constraints import ForeignKeyDefinition
-from phantomdb.query.catalog.keys import CATALOG_PREFIX, UPKEEP, after, id_range
+from phantomdb.query.catalog.keys import CATALOG_PREFIX, MAINTENANCE, after, id_range
 from phantomdb.query.catalog.objects import Action, IndexColumn, IndexState
-from phantomdb.query.tables import sweep, upkeep, work
+from phantomdb.query.tables import maintenance, sweep, work
 from phantomdb.query.tables.sweep import Swept
 from phantomdb.query.values import DATE, INT, TIMESTAMP, TIMESTAMPTZ, Type
 from tests.support.storage import databases
@@ -85,7 +85,7 @@ def test_opening_goes_on_with_a_build(mode: Any, monkeypatch: pytest.MonkeyPatch
     def counted(tables: Any, table: int, index: int, progress: Any, *more: Any) -> None:
         build(tables, table, index, lambda rows: (counts.append(rows), progress(rows)), *more)
 
-    monkeypatch.setattr(upkeep, "build_index", counted)
+    monkeypatch.setattr(maintenance, "build_index", counted)
     with house_of(image) as house:
         until(lambda: state(house, table, index) is IndexState.PUBLIC)
         until(lambda: is_idle(house.database))
@@ -151,7 +151,7 @@ def test_a_resumed_unique_build_over_duplicates_is_reported_and_removed(monkeypa
 
 def test_a_build_that_fails_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(work, "BATCH_ROWS", 4)
-    monkeypatch.setattr(upkeep, "RETRY_S", 0.01)
+    monkeypatch.setattr(maintenance, "RETRY_S", 0.01)
     disk = MemoryFileSystem()
     db, table, index = half_built(disk, is_unique=False)
     db.close()
@@ -163,7 +163,7 @@ def test_a_build_that_fails_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> N
             raise DiskFull
         build(*given)
 
-    monkeypatch.setattr(upkeep, "build_index", failing)
+    monkeypatch.setattr(maintenance, "build_index", failing)
     with house_of(disk) as house:
         until(lambda: house.database.stats()["upkeep_error"] is not None)
         stats = house.database.stats()
@@ -184,7 +184,7 @@ def test_closing_interrupts_a_build_and_opening_resumes_it(monkeypatch: pytest.M
     threads = []
     for _ in range(3):
         with house_of(disk) as house:
-            threads.append(house.database.queries.upkeep._thread)
+            threads.append(house.database.queries.maintenance._thread)
     assert not any(thread.is_alive() for thread in threads)
     with house_of(disk) as house:
         until(lambda: state(house, table, index) is IndexState.PUBLIC)
@@ -207,7 +207,7 @@ def test_create_index_is_shown_and_handed_over(db: phantomdb.Database, monkeypat
 
         build(tables, table, index, progress if seen else stop, *more)
 
-    monkeypatch.setattr(upkeep, "build_index", broken)
+    monkeypatch.setattr(maintenance, "build_index", broken)
     with pytest.raises(DiskFull):
         db.sql("CREATE INDEX t_a ON t (a)")
     assert seen == [[{"table": "t", "index": "t_a", "rows": 4, "is_running": True}]]
@@ -220,10 +220,10 @@ def test_create_index_is_shown_and_handed_over(db: phantomdb.Database, monkeypat
 
 def marks(db: phantomdb.Database) -> list[int]:
     keys = KeySpace(db.store.engine, CATALOG_PREFIX)
-    return [int.from_bytes(key[1:], "big") for key, _ in keys.scan(UPKEEP, after(UPKEEP))]
+    return [int.from_bytes(key[1:], "big") for key, _ in keys.scan(MAINTENANCE, after(MAINTENANCE))]
 
 
-def test_a_table_is_marked_for_upkeep_only_while_it_has_a_build_or_a_ttl(db: phantomdb.Database) -> None:
+def test_a_table_is_marked_for_maintenance_only_while_it_has_a_build_or_a_ttl(db: phantomdb.Database) -> None:
     house = House(db)
     plain = house.table("plain", {"id": INT, "at": TIMESTAMPTZ}, key=["id"])
     assert marks(db) == []
@@ -256,7 +256,7 @@ def house(opened: Any) -> House:
 
 def removed(house: House) -> int:
     """By a sweep of now."""
-    return house.database.queries.upkeep.sweep().removed
+    return house.database.queries.maintenance.sweep().removed
 
 
 Convert = Callable[[datetime.datetime], Any]
@@ -444,7 +444,7 @@ def test_the_sweeper_obeys_foreign_keys(
     house.insert(child, (1, 1))
     house.tables.clock = lambda: NOON + HOUR
     for _ in range(2):
-        house.database.queries.upkeep.sweep()
+        house.database.queries.maintenance.sweep()
         stats = house.database.stats()
         assert (stats["expired_rows_removed"], stats["expired_rows_kept"]) == (3 - kept, kept)
     assert house.rows(parent) == []  # invisible all the same
@@ -483,7 +483,7 @@ def test_a_row_that_is_alive_is_never_removed(house: House) -> None:
     assert [row[0] for row in house.rows(table)] == [1]
 
 
-def test_the_upkeep_thread_sweeps_after_opening(opened: Any) -> None:
+def test_the_maintenance_thread_sweeps_after_opening(opened: Any) -> None:
     """Also after opening, when no statement has loaded anything yet."""
     db = opened(sweep_interval_s=0)
     house = House(db)
@@ -503,16 +503,16 @@ def test_the_upkeep_thread_sweeps_after_opening(opened: Any) -> None:
 
 def test_sweeping_can_be_switched_off(opened: Any) -> None:
     db = opened(sweep_interval_s=0)
-    upkeep_of = db.queries.upkeep
-    assert not upkeep_of._is_sweep_due
+    maintenance_of = db.queries.maintenance
+    assert not maintenance_of._is_sweep_due
     db.close()
-    assert not upkeep_of._thread.is_alive()
+    assert not maintenance_of._thread.is_alive()
 
 
 @pytest.mark.slow
 def test_a_database_nobody_holds_ends_its_thread(tmp_path: Any) -> None:
     db = phantomdb.open(tmp_path / "db")
-    thread = db.queries.upkeep._thread
+    thread = db.queries.maintenance._thread
     del db
     gc.collect()  # the database and its keyspace hold each other
     thread.join(60)

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from phantomdb.core._ext.storage.engine import Engine, KeySpace
-from phantomdb.query.catalog.keys import CATALOG_PREFIX, UPKEEP, after
+from phantomdb.query.catalog.keys import CATALOG_PREFIX, MAINTENANCE, after
 
-# The statistics that query/tables/upkeep.py reports, for databases where it does not run.
-NO_UPKEEP: dict[str, object] = {
+# The statistics that query/tables/maintenance.py reports, for databases where it does not run.
+NO_MAINTENANCE: dict[str, object] = {
     "index_builds": [],
     "expired_rows_removed": 0,
     "expired_rows_kept": 0,
@@ -14,6 +14,6 @@ NO_UPKEEP: dict[str, object] = {
 }
 
 
-def needs_upkeep(engine: Engine) -> bool:
+def needs_maintenance(engine: Engine) -> bool:
     """Whether there are indexes to complete or rows that expire. Reads one row."""
-    return any(True for _ in KeySpace(engine, CATALOG_PREFIX).scan(UPKEEP, after(UPKEEP), False, 1))
+    return any(True for _ in KeySpace(engine, CATALOG_PREFIX).scan(MAINTENANCE, after(MAINTENANCE), False, 1))
