@@ -23,7 +23,7 @@ from phantomdb.core._ext.storage.transactions import KeyTransactionFields, Trans
 from phantomdb.core._ext.support import require_thread
 from phantomdb.core.errors import InvalidArgument, RetryableConflict
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S, Mode, Owner, RowMode
-from phantomdb.core.storage.locks.holder import LockHolder, LockMark, Obstacle
+from phantomdb.core.storage.locks.holder import Blocker, LockHolder, LockMark
 from phantomdb.core.storage.locks.table import is_timeout, timed_out
 from phantomdb.core.support.resource import Resource
 
@@ -216,13 +216,13 @@ class KeyTransaction(Resource, KeyTransactionFields):
         after all."""
         self.holder.leave_turn()
 
-    def note_obstacle(self, number: int) -> None:
+    def note_blocker(self, number: int) -> None:
         """Called before a fast statement is undone because that transaction is in its way."""
-        self.holder.note_obstacle(number)
+        self.holder.note_blocker(number)
 
-    def take_obstacle(self) -> Obstacle | None:
-        obstacle, self.holder.obstacle = self.holder.obstacle, None
-        return obstacle
+    def take_blocker(self) -> Blocker | None:
+        blocker, self.holder.blocker = self.holder.blocker, None
+        return blocker
 
     def _renew(self) -> bool:
         self.term.catch_up()

@@ -37,8 +37,8 @@ pytestmark = pytest.mark.variants("no-shortcuts")
 # Methods without an underscore that other modules of the engine call, not programs; and what is set in __init__.
 OF_THE_ENGINE = {
     Database: "at_close path kv",
-    Transaction: "age commit_timestamp snapshot_timestamp holder kv leave_turn lock mark_locks note_obstacle refresh "
-    "release_since settle take_obstacle use validate_and_lock begin_waiting has_read_for_good is_programs end_passing "
+    Transaction: "age commit_timestamp snapshot_timestamp holder kv leave_turn lock mark_locks note_blocker refresh "
+    "release_since settle take_blocker use validate_and_lock begin_waiting has_read_for_good is_programs end_passing "
     "is_passing pass_table_lock core is_holding is_pessimistic isolation renews term exported",
     KeyValue: "changed_since check_open engine snapshot_at",
     Snapshot: "changed_since check_open engine timestamp",

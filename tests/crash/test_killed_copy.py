@@ -48,7 +48,7 @@ def copy(folder):
 
 @pytest.mark.heavy
 @pytest.mark.parametrize(
-    ("setup", "obstacle", "function", "step", "count"),
+    ("setup", "blocker", "function", "step", "count"),
     [
         pytest.param(NEW, "", "query.loading.load._Ingest.pairs", 1, 0, id="sorted"),
         pytest.param(NEW, "", "query.loading.load._Ingest.check", 2, 0, id="tables written"),
@@ -59,7 +59,7 @@ def copy(folder):
         pytest.param(OLD, DELETE, "query.loading.load._commit", 2, ROWS, id="repeated and committed"),
     ],
 )
-def test_a_killed_copy_leaves_all_rows_or_none(tmp_path, monkeypatch, setup, obstacle, function, step, count):
+def test_a_killed_copy_leaves_all_rows_or_none(tmp_path, monkeypatch, setup, blocker, function, step, count):
     folder, temporary = tmp_path / "db", tmp_path / "tmp"
     temporary.mkdir()
     monkeypatch.setenv("TMPDIR", str(temporary))
@@ -67,7 +67,7 @@ def test_a_killed_copy_leaves_all_rows_or_none(tmp_path, monkeypatch, setup, obs
         db.sql(f"CREATE TABLE t (id int PRIMARY KEY, note text); CREATE INDEX ON t (note); {setup}")
     with ThreadPoolExecutor() as pool, serving(folder, before=TRAP.format(function=function, step=step)) as (server, _):
         with suppress(psycopg.OperationalError), psycopg.connect(phantomdb.url(folder)) as other:
-            other.execute(obstacle)
+            other.execute(blocker)
             copying = pool.submit(copy, folder)
             until(lambda: copying.done() or other.execute("SELECT 1 FROM pg_locks WHERE NOT granted").fetchall())
         assert isinstance(copying.exception(), psycopg.OperationalError)

@@ -51,10 +51,10 @@ def db(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[phantomdb.Da
         yield made
 
 
-def behind(db: phantomdb.Database, obstacle: str, begin: str, work: Load) -> Future[int]:
-    """Runs the load while another transaction has run `obstacle`, which commits as soon as the load waits."""
+def behind(db: phantomdb.Database, blocker: str, begin: str, work: Load) -> Future[int]:
+    """Runs the load while another transaction has run `blocker`, which commits as soon as the load waits."""
     with db.session() as other, db.session() as session, ThreadPoolExecutor(1) as threads:
-        other.sql(f"BEGIN ISOLATION LEVEL READ COMMITTED; {obstacle}")
+        other.sql(f"BEGIN ISOLATION LEVEL READ COMMITTED; {blocker}")
         session.sql("SET default_transaction_isolation = 'read committed'")
         session.sql(begin)
         loaded = threads.submit(work, session)
@@ -71,11 +71,11 @@ def stored(db: phantomdb.Database) -> int:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("obstacle", [LOCK_PARENT, "CREATE INDEX ON child (parent)"])
+@pytest.mark.parametrize("blocker", [LOCK_PARENT, "CREATE INDEX ON child (parent)"])
 @pytest.mark.parametrize("begin", ["SELECT", "BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ"])
 @pytest.mark.parametrize("way", LOADS)
-def test_no_row_is_lost(db: phantomdb.Database, way: str, begin: str, obstacle: str) -> None:
-    assert (behind(db, obstacle, begin, LOADS[way]).result(), stored(db)) == (ROWS, ROWS)
+def test_no_row_is_lost(db: phantomdb.Database, way: str, begin: str, blocker: str) -> None:
+    assert (behind(db, blocker, begin, LOADS[way]).result(), stored(db)) == (ROWS, ROWS)
 
 
 @pytest.mark.parametrize("begin", ["SELECT", "BEGIN"])
@@ -94,10 +94,10 @@ def test_a_load_fails_if_its_columns_have_changed(db: phantomdb.Database, change
     assert stored(db) == 0
 
 
-@pytest.mark.parametrize("obstacle", ["SELECT FROM parent FOR UPDATE", "LOCK child IN SHARE MODE"])
-def test_a_large_load_into_an_empty_table_waits_too(db: phantomdb.Database, obstacle: str) -> None:
+@pytest.mark.parametrize("blocker", ["SELECT FROM parent FOR UPDATE", "LOCK child IN SHARE MODE"])
+def test_a_large_load_into_an_empty_table_waits_too(db: phantomdb.Database, blocker: str) -> None:
     db.sql("TRUNCATE child")
-    assert (behind(db, obstacle, "SELECT", LOADS["csv"]).result(), stored(db)) == (ROWS, ROWS)
+    assert (behind(db, blocker, "SELECT", LOADS["csv"]).result(), stored(db)) == (ROWS, ROWS)
 
 
 @pytest.mark.parametrize("begin", ["SELECT", "BEGIN"])

@@ -59,7 +59,7 @@ class LockMark(NamedTuple):
     step: int  # for its intents in other engines
 
 
-class Obstacle(NamedTuple):
+class Blocker(NamedTuple):
     """A row, and the transaction whose end a statement has to await before it can write that row."""
 
     locks: Watchable
@@ -281,12 +281,12 @@ class LockHolder(HolderFields):
         if key is not None:
             self.table.release(self, [(("turn", key), _OF_WRITES)])
 
-    def note_obstacle(self, number: int) -> None:
+    def note_blocker(self, number: int) -> None:
         """Notes whom to wait for, before a fast statement is undone because the transaction `number` is in its way."""
         if not thread.may_wait and isinstance(self.table, Watchable):
             keys = self.unvalidated(2)  # the key only names a queue, so a worker need not ask about a single one
             key = keys[0] if len(keys) == 1 else self._wanted_of(number)
-            self.obstacle = Obstacle(self.table, key or b"%d" % number, number)
+            self.blocker = Blocker(self.table, key or b"%d" % number, number)
 
     # ---------------------------------------------------------------- tables and definitions
 

@@ -16,14 +16,14 @@ from time import monotonic
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.locks.holder import Obstacle
+    from phantomdb.core.storage.locks.holder import Blocker
 
 HOLDER_S = 0.05  # that a queue waits for one holder
 WHOLE_S = 0.5  # that a statement waits in a queue that moves
 
 
 class Waiter(Protocol):
-    def run_again(self) -> Obstacle | None:
+    def run_again(self) -> Blocker | None:
         """What is in its way now. None: it waits no more."""
 
     def take_thread(self) -> None:
@@ -44,29 +44,29 @@ class BriefWaits:
         self._soon = soon
         self.queues: dict[bytes, _Queue] = {}
 
-    def add(self, waiter: Waiter, obstacle: Obstacle, until_s: float | None = None) -> None:
-        queue = self.queues.get(obstacle.key) or _Queue(obstacle.key)
+    def add(self, waiter: Waiter, blocker: Blocker, until_s: float | None = None) -> None:
+        queue = self.queues.get(blocker.key) or _Queue(blocker.key)
         queue.waiters.append((waiter, until_s or monotonic() + WHOLE_S))
         if self.queues.setdefault(queue.key, queue) is queue and len(queue.waiters) == 1:
-            self._watch(queue, obstacle)
+            self._watch(queue, blocker)
 
-    def _watch(self, queue: _Queue, obstacle: Obstacle) -> None:
+    def _watch(self, queue: _Queue, blocker: Blocker) -> None:
         queue.until_s = min(monotonic() + HOLDER_S, queue.waiters[0][1])
-        if not obstacle.watch(partial(self._soon, partial(self._resume, queue))):
+        if not blocker.watch(partial(self._soon, partial(self._resume, queue))):
             self._give_up(queue)
 
     def _resume(self, queue: _Queue) -> None:
         while queue.waiters:
             waiter, until_s = queue.waiters[0]
-            obstacle = waiter.run_again()
-            if obstacle is not None and obstacle.key == queue.key:
-                self._watch(queue, obstacle)
+            blocker = waiter.run_again()
+            if blocker is not None and blocker.key == queue.key:
+                self._watch(queue, blocker)
                 return
             queue.waiters.popleft()
             if not queue.waiters:
                 del self.queues[queue.key]
-            if obstacle is not None:
-                self.add(waiter, obstacle, until_s)
+            if blocker is not None:
+                self.add(waiter, blocker, until_s)
 
     def _give_up(self, queue: _Queue) -> None:
         del self.queues[queue.key]

@@ -23,7 +23,7 @@ from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions import TransactionCore
-    from phantomdb.core.storage.locks.holder import Obstacle
+    from phantomdb.core.storage.locks.holder import Blocker
     from phantomdb.core.storage.term import Term
     from phantomdb.query.sessions.session import Session
     from phantomdb.server.admission.client import Client
@@ -119,8 +119,8 @@ class Dispatcher:
         session = self.session
         if session is None:
             return False
-        if (obstacle := self._take_obstacle()) is not None:
-            self._server.soon(partial(self._server.brief_waits.add, self, obstacle))
+        if (blocker := self._take_blocker()) is not None:
+            self._server.soon(partial(self._server.brief_waits.add, self, blocker))
         elif self._across is not None and self._lacks_only_grant(session) and self._line.is_brief(request):
             self._across.await_tick(partial(self._run_with_grant, request))
         else:
@@ -135,21 +135,21 @@ class Dispatcher:
             return session.transaction_state.takes_lasting_snapshot
         return self._has_leases(True)
 
-    def _take_obstacle(self) -> Obstacle | None:
+    def _take_blocker(self) -> Blocker | None:
         """What a change has just met, if it may wait for that without a thread."""
         if (session := self.session) is None or (rows := session.transaction_state.rows) is None:
             return None
-        obstacle = rows.transaction.take_obstacle()
-        if obstacle is None or session.settings.lock_timeout_s < EXACT_LOCK_S or _has_short_timeout(session):
+        blocker = rows.transaction.take_blocker()
+        if blocker is None or session.settings.lock_timeout_s < EXACT_LOCK_S or _has_short_timeout(session):
             return None
-        return obstacle
+        return blocker
 
     def _run_with_grant(self, request: bytes, has_grant: bool) -> None:
         # If it has taken a thread meanwhile, the grant is too old for a later request.
-        if request is self.waiting and (obstacle := self.run_again(has_grant)) is not None:
-            self._server.brief_waits.add(self, obstacle)
+        if request is self.waiting and (blocker := self.run_again(has_grant)) is not None:
+            self._server.brief_waits.add(self, blocker)
 
-    def run_again(self, has_grant: bool = False) -> Obstacle | None:
+    def run_again(self, has_grant: bool = False) -> Blocker | None:
         """Runs the request that waits. Returns what is in its way now, or None if it waits no more."""
         if (request := self.waiting) is None:
             return None
@@ -164,8 +164,8 @@ class Dispatcher:
         self._has_grant = False
         if is_done:
             self.waiting = None
-        elif (obstacle := self._take_obstacle()) is not None:
-            return obstacle
+        elif (blocker := self._take_blocker()) is not None:
+            return blocker
         else:
             self.take_thread()
         return None

@@ -246,7 +246,7 @@ cdef class DirectRun(RunCounter):
             if changed is not None and is_pessimistic(core) and (holder := core.validate_and_lock()):
                 changed = None
                 if holder > 0:
-                    rows.transaction.holder.note_obstacle(holder)
+                    rows.transaction.holder.note_blocker(holder)
                 if is_holding(core):
                     rows.transaction.validate_and_lock()  # drops the record of its reads, since it runs again
         except self.errors:

@@ -143,7 +143,7 @@ def test_a_run_that_gives_up_keeps_no_row(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("obstacle", "before", "error"),
+    ("blocker", "before", "error"),
     [
         ("SELECT FROM job WHERE id = 2 FOR SHARE", "", psycopg.errors.LockNotAvailable),
         ("LOCK job IN EXCLUSIVE MODE", "SET LOCAL lock_timeout = 10", psycopg.errors.LockNotAvailable),
@@ -154,13 +154,13 @@ def test_it_fails_as_a_new_statement_does(
     db: phantomdb.Database,
     knowing: Callable[[str], Connection],
     connect: Callable[..., Connection],
-    obstacle: str,
+    blocker: str,
     before: str,
     error: type[Exception],
 ) -> None:
     db.sql("CREATE ROLE guest; GRANT SELECT ON job TO guest")
     one = knowing(f"{NEXT} NOWAIT")
-    connect(autocommit=False).execute(obstacle)
+    connect(autocommit=False).execute(blocker)
     one.execute(before)
     for _ in range(4):
         with pytest.raises(error), one.transaction():
@@ -232,7 +232,7 @@ def worker(connect: Callable[..., Connection], at_once: list[bool]) -> Callable[
 @pytest.mark.slow
 @pytest.mark.parametrize("text", [TAKING, SKIPPING])
 @pytest.mark.parametrize(
-    "obstacle",
+    "blocker",
     [
         "SELECT FROM job WHERE id = 1 FOR KEY SHARE",
         "UPDATE job SET done = false WHERE id = 1",
@@ -244,12 +244,12 @@ def test_a_statement_alone_skips_the_rows_of_others(
     worker: Callable[..., Connection],
     connect: Callable[..., Connection],
     text: str,
-    obstacle: str,
+    blocker: str,
 ) -> None:
     db.sql("ALTER TABLE job ADD code int UNIQUE; UPDATE job SET code = 100 + id")
     db.sql("CREATE TABLE part (code int REFERENCES job (code))")
     one = worker(text)
-    connect(autocommit=False).execute(obstacle)
+    connect(autocommit=False).execute(blocker)
     assert sorted(taken(one, text, 2)) == [2, 3]
 
 

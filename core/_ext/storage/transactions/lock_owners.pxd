@@ -11,7 +11,7 @@ cdef class HolderFields(Owner):
     cdef public TransactionCore core
     cdef public object table
     cdef public bint locks_tables, is_implicit, can_repeat
-    cdef public object rows, ranges, for_commit, turn, obstacle, refused_by
+    cdef public object rows, ranges, for_commit, turn, blocker, refused_by
     cdef object entered(self)
     cdef object commit_core(self)
     cdef int roll_back_core(self) except -1

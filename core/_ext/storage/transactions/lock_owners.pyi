@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from phantomdb.core.storage.locks.holder import Obstacle, RowLock
+from phantomdb.core.storage.locks.holder import Blocker, RowLock
 from phantomdb.core.storage.locks.modes import Mode, Target
 from phantomdb.core.storage.locks.table import Locks
 
@@ -38,7 +38,7 @@ class HolderFields(Owner):
     ranges: dict[tuple[bytes, bytes], int] | None  # those of LOCK TABLE
     for_commit: dict[tuple[Target, Mode], int] | None  # what its definitions have yet to lock
     turn: bytes | None  # the key whose turn its running statement has, but not the row
-    obstacle: Obstacle | None  # of its last statement, in a thread that must not wait
+    blocker: Blocker | None  # of its last statement, in a thread that must not wait
     refused_by: int  # the transaction for which lock_row() has last returned False
     def enter(self) -> int:
         """Returns the transaction's number, by which others can wait for its end from now on."""
