@@ -24,7 +24,7 @@ PIP := $(BIN)/python -m pip --disable-pip-version-check
 LOCK := requirements/lock.txt
 INSTALL := $(PIP) install -q -c $(LOCK)
 # What the tests need at both ends of the ranges in pyproject.toml.
-RANGE_TOOLS := httpx hypothesis msgpack psycopg psycopg-binary pytest pytest-xdist
+RANGE_TOOLS := httpx hypothesis msgpack protobuf psycopg psycopg-binary pytest pytest-xdist
 # Tests keep their files in memory if 4 GB are free there and may be executed, and so wait for no disk. The soak does not.
 MEMORY = $(shell findmnt -bno AVAIL,OPTIONS /dev/shm 2>/dev/null | awk '$$1 > 4e9 && !/noexec/ { print "/dev/shm"; exit }')
 IN_MEMORY = TMPDIR="$(or $(TMPDIR),$(MEMORY),/tmp)"
@@ -197,7 +197,7 @@ lock upgrade: | $(VENV)/.environment
 	@$(COMPILE) $(if $(filter upgrade,$@),--upgrade) --extra test --extra demo --extra bench \
 	  --extra cross --extra docs --extra engines --extra fuzz --extra wheel pyproject.toml -o $(LOCK) >/dev/null
 	@mkdir -p build; rm -f build/lowest.txt          # else its versions would stay
-	@$(COMPILE) --no-deps --resolution lowest-direct pyproject.toml -o build/lowest.txt >/dev/null
+	@$(COMPILE) --no-deps --resolution lowest-direct --extra flight pyproject.toml -o build/lowest.txt >/dev/null
 	@printf '%s\n' $(RANGE_TOOLS) | $(COMPILE) $(if $(filter upgrade,$@),--upgrade) -c build/lowest.txt pyproject.toml - \
 	  -o requirements/lowest.txt >/dev/null
 

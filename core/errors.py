@@ -183,6 +183,13 @@ def commit_unknown(
     return (SyncFailed if path else CommitUnknown)(message, path=path, offset=offset, errno=errno)
 
 
+class TransactionLost(RetryableConflict):
+    """The connection was lost in the middle of a transaction, which was rolled back. run() retries it."""
+
+    code = "transaction_lost"
+    advice = "the connection to the server was lost, and nothing of this transaction was applied: run it again"
+
+
 class GroupUnavailable(PhantomError):
     """Some rows of sharded tables cannot be used now; nothing was done. Other rows are not affected."""
 

@@ -108,6 +108,7 @@ _MODULES = {
 # Our own plug-ins, as another package would declare its entry points. Each may be missing from an installation.
 _BUNDLED["phantomdb.frontends"] = {
     "document": "phantomdb.frontends.document.frontend:DocumentFrontend",
+    "flight": "phantomdb.frontends.flight.frontend:FlightFrontend",
     "graphql": "phantomdb.frontends.graphql.frontend:GraphqlFrontend",
     "postgres": "phantomdb.frontends.postgres.frontend:PostgresFrontend",
     "sql": "phantomdb.frontends.sql.frontend:SqlFrontend",

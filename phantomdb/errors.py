@@ -18,7 +18,6 @@ from phantomdb.protocol.errors import NodeRemoved as NodeRemoved
 from phantomdb.protocol.errors import NotSendable as NotSendable
 from phantomdb.protocol.errors import NumberTaken as NumberTaken
 from phantomdb.protocol.errors import Overloaded as Overloaded
-from phantomdb.protocol.errors import TransactionLost as TransactionLost
 from phantomdb.protocol.errors import Unauthorized as Unauthorized
 from phantomdb.query.errors import *
 

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 from phantomdb.client.dialing import Dialer, Watch
 from phantomdb.client.states import LOST_BLOCK, NONE, ConnectionState, SessionState
 from phantomdb.client.texts import Effect, looks_like_query
-from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
+from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError, TransactionLost
 from phantomdb.protocol.answers import Documents, Done, Failure, Message, Rows, State
 from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import (
@@ -27,7 +27,6 @@ from phantomdb.protocol.errors import (
     ConnectionLost,
     NotLeader,
     Overloaded,
-    TransactionLost,
     error_of,
 )
 from phantomdb.protocol.transport import Patience, Transport, within

@@ -1,5 +1,6 @@
 """The errors that only a client meets."""
 
+from phantomdb.core.errors import TransactionLost
 from phantomdb.protocol.errors import (
     AnswerLost,
     CommitUnknown,
@@ -10,7 +11,6 @@ from phantomdb.protocol.errors import (
     NotSendable,
     NumberTaken,
     Overloaded,
-    TransactionLost,
     Unauthorized,
     described,
     error_of,

@@ -10,9 +10,9 @@ from typing import Any, Generic, Self, TypeVar
 from phantomdb.client.connection import FORKED, Connection
 from phantomdb.client.sources import Only
 from phantomdb.client.states import BEGUN, BLOCK, FAILED_BLOCK
-from phantomdb.core.errors import ForkedProcess
+from phantomdb.core.errors import ForkedProcess, TransactionLost
 from phantomdb.protocol.answers import Documents, Message, Page
-from phantomdb.protocol.errors import AnswerLost, ConnectionLost, TransactionLost
+from phantomdb.protocol.errors import AnswerLost, ConnectionLost
 
 T = TypeVar("T")
 Items = Sequence[Any] | bytes  # a page; bytes are an Arrow stream

@@ -12,11 +12,10 @@ from phantomdb.client.connection import Connection
 from phantomdb.client.settings import CallerSettings
 from phantomdb.client.sources import Operation, Source
 from phantomdb.client.states import BEGUN, NONE
-from phantomdb.core.errors import PhantomError, TransactionClosed
+from phantomdb.core.errors import PhantomError, TransactionClosed, TransactionLost
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.support.blocks import Block
 from phantomdb.protocol.answers import Done, Rows
-from phantomdb.protocol.errors import TransactionLost
 from phantomdb.query.plugins.responses import unread_error
 from phantomdb.query.support.savepoints import SavepointGuard
 

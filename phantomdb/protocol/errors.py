@@ -10,7 +10,7 @@ from typing import Any
 
 from phantomdb.core import errors
 from phantomdb.core._ext.support import GiveUp
-from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
+from phantomdb.core.errors import NotLeader, PhantomError
 
 __all__ = [
     "AnswerLost",
@@ -22,7 +22,6 @@ __all__ = [
     "NotSendable",
     "NumberTaken",
     "Overloaded",
-    "TransactionLost",
     "Unauthorized",
     "described",
     "error_of",
@@ -85,13 +84,6 @@ class CommitUnknown(ConnectionLost, errors.CommitUnknown):
     code, retry, sqlstate = "commit_unknown", False, "08007"
     advice = "db.outcome(error.id) tells whether it was done, once the server is back"
     id = ""
-
-
-class TransactionLost(RetryableConflict):
-    """The connection was lost in the middle of a transaction, which was rolled back. run() retries it."""
-
-    code = "transaction_lost"
-    advice = "the connection to the server was lost, and nothing of this transaction was applied: run it again"
 
 
 class NumberTaken(PhantomError):

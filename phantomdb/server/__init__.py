@@ -11,8 +11,9 @@
                                                           v
                                                   a job with an admission slot, and a session (requests/)
 
-app_routes.py mounts an App's own routes. node/ serves the other protocols; all pass one admission/, which has
-the keys, limits and counters. docs/reference/http.md has the routes; /openapi.json describes them for programs.
+app_routes.py mounts an App's own routes. rpc.py hosts Flight SQL, and node/ the other protocols; all pass one
+admission/, which has the keys, limits and counters. docs/reference/http.md has the routes; /openapi.json describes them
+for programs.
 """
 
 from __future__ import annotations

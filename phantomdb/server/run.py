@@ -19,6 +19,7 @@ from phantomdb.core.storage.options import Options
 from phantomdb.core.storage.store import Store
 from phantomdb.embedded.database import Database
 from phantomdb.protocol.sockets import SOCKET_NAME
+from phantomdb.query.plugins import frontend
 from phantomdb.server import keys, logs
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.admission.local import can_identify_users
@@ -95,12 +96,13 @@ def serve(
             name: f"{scheme_of(name, has_tls=tls is not None)}://{url_host}:{one.getsockname()[1]}"
             for name, one in {"http": listener, **others}.items()
         }
-        flight = None
+        flight, flight_url = None, ""
         if flight_port is not None:
-            from phantomdb.server.flight.port import FlightPort
+            from phantomdb.server.rpc import RpcServer
 
-            flight = stack.enter_context(closing(FlightPort(host, flight_port, certificate, certificate_key)))
-            flight.url = f"{flight.url.partition(':')[0]}://{url_host}:{flight.port}"
+            flight = RpcServer(frontend("flight"), host, flight_port, certificate, certificate_key)
+            stack.callback(flight.close)
+            flight_url = f"{flight.scheme}://{url_host}:{flight.port}"
         addresses, number = Addresses("", "", urls["http"]), 0
         if node_listener is not None:
             number = node_listener.getsockname()[1]
@@ -111,7 +113,7 @@ def serve(
                 f"{url_host}:{number}",
                 urls["http"],
                 options.zone,
-                "" if flight is None else flight.url,
+                flight_url,
             )
         if options.warm_up:  # before the database opens, when no cluster waits for this node's answers
             warm_up()
@@ -144,7 +146,7 @@ def serve(
                 else f"phantomdb://KEY@{url_host}:{number}?server={gate.public_of(secret)}"
             )
         if flight is not None:
-            urls["flight"] = flight.url
+            urls["flight"] = flight_url
         supervise = None
         if workers:
             from phantomdb.server.workers import settings

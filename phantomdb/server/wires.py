@@ -20,7 +20,7 @@ def wire_frontend(name: str) -> WireFrontend | HostedFrontend:
     """Raises FeatureNotSupported if there is no such frontend, or it has no protocol."""
     wire = frontend(name)
     if not isinstance(wire, WireFrontend | HostedFrontend):
-        raise FeatureNotSupported(f'the frontend "{name}" has no protocol of its own')
+        raise FeatureNotSupported(f'the frontend "{name}" has no protocol for --listen')
     return wire
 
 

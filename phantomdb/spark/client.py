@@ -16,7 +16,7 @@ import pyarrow as pa
 from pyarrow import flight
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.protocol import flight_sql
+from phantomdb.frontends.flight import messages
 
 T = TypeVar("T")
 PATIENCE_S = 60.0  # for a cluster to answer again
@@ -46,9 +46,9 @@ class Client:
             )
         headers = {
             "authorization": options.get("password") and f"Bearer {options['password'].strip()}",
-            flight_sql.DATABASE: options.get("database"),
-            flight_sql.PARTITIONS: options.get("partitions"),
-            flight_sql.LEASE_S: options.get("lease_s", str(lease_s)),
+            messages.DATABASE: options.get("database"),
+            messages.PARTITIONS: options.get("partitions"),
+            messages.LEASE_S: options.get("lease_s", str(lease_s)),
         }
         certificate = options.get("certificate")
         return cls(
@@ -85,10 +85,10 @@ class Client:
                 time.sleep(PAUSE_S)
         raise AssertionError
 
-    def _ask(self, name: str, **fields: object) -> tuple[str, flight_sql.Message]:
-        action = flight.Action(name, flight_sql.pack(f"Action{name}Request", **fields))
+    def _ask(self, name: str, **fields: object) -> tuple[str, messages.Message]:
+        action = flight.Action(name, messages.pack(f"Action{name}Request", **fields))
         url, (result,) = self._anywhere(lambda connection, options: list(connection.do_action(action, options)))
-        return url, flight_sql.unpack(result.body.to_pybytes())[1]
+        return url, messages.unpack(result.body.to_pybytes())[1]
 
     # ---------------------------------------------------------------- reading
 
@@ -140,7 +140,7 @@ class Transaction:
                     writer.write_batch(batch)
                 writer.done_writing()
                 answer = answers.read()
-            return int(flight_sql.decode("DoPutUpdateResult", answer.to_pybytes()).record_count)
+            return int(messages.decode("DoPutUpdateResult", answer.to_pybytes()).record_count)
 
         return self.client._call(self.url, put)
 
@@ -157,8 +157,8 @@ class Transaction:
             table=table[1],
             transaction_id=self.name,
             table_definition_options={
-                "if_not_exist": flight_sql.CREATE_MISSING,
-                "if_exists": flight_sql.APPEND if may_exist else flight_sql.FAIL,
+                "if_not_exist": messages.CREATE_MISSING,
+                "if_exists": messages.APPEND if may_exist else messages.FAIL,
             },
         )
         with tempfile.SpooledTemporaryFile(MEMORY_BYTES) as file:
@@ -169,21 +169,21 @@ class Transaction:
         """Commits if it has ingested exactly so many rows; None rolls back."""
         action = flight.Action(
             "EndTransaction",
-            flight_sql.pack(
+            messages.pack(
                 "ActionEndTransactionRequest",
                 transaction_id=self.name,
-                action=flight_sql.ROLLBACK if row_count is None else flight_sql.COMMIT,
+                action=messages.ROLLBACK if row_count is None else messages.COMMIT,
             ),
         )
         self.client._call(
             self.url,
             lambda connection, options: list(connection.do_action(action, options)),
-            None if row_count is None else {flight_sql.ROWS: str(row_count)},
+            None if row_count is None else {messages.ROWS: str(row_count)},
         )
 
 
 def _command(name: str, **fields: object) -> flight.FlightDescriptor:
-    return flight.FlightDescriptor.for_command(flight_sql.pack(name, **fields))
+    return flight.FlightDescriptor.for_command(messages.pack(name, **fields))
 
 
 def _spool(file: IO[bytes], schema: pa.Schema, batches: Iterable[pa.RecordBatch]) -> None:

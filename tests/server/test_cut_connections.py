@@ -26,13 +26,14 @@ from pyarrow import flight
 import phantomdb
 from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.storage.file_names import ATTACHED
-from phantomdb.protocol import flight_sql
+from phantomdb.frontends.flight import messages
+from phantomdb.query.plugins import frontend
 from phantomdb.query.values import Kind
 from phantomdb.server import ServerOptions
 from phantomdb.server.admission.admission import Admission
-from phantomdb.server.flight.port import FlightPort
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.remote_sessions.links import Links
+from phantomdb.server.rpc import RpcServer
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread, status
 from tests.support.cluster.tenants import http_of, lead_everywhere, tenants_at
 from tests.support.server.relays import Relay, Trap
@@ -107,7 +108,7 @@ class Deployment:
         leader = status(nodes[0])["leader"] - 1
         host, (self.node, self.http) = nodes[leader - 1].host, fronts[leader - 1]
         admission = self._stack.enter_context(closing(Admission.of_folder(folder, ServerOptions())))
-        port = self._stack.enter_context(closing(FlightPort("127.0.0.1", 0)))
+        port = self._stack.enter_context(closing(RpcServer(frontend("flight"), "127.0.0.1", 0)))
         self._stack.enter_context(port.serving(host.database, admission, b"a secret of the tests", host))
         self.flight, self.url = self._relay(port.port), f"phantomdb://{nodes[leader].address}"
         if kind == "shards":
@@ -238,7 +239,7 @@ def http_graphql(at: Deployment) -> Iterator[Write]:
 def arrow_flight(text: str, at: Deployment) -> Iterator[Write]:
     def write(mark: str) -> None:
         name = "CommandStatementQuery" if text is SELECT else "CommandStatementUpdate"
-        command = flight_sql.pack(name, query=text.format(at.row_tenant, f"'{mark}'"))
+        command = messages.pack(name, query=text.format(at.row_tenant, f"'{mark}'"))
         if text is SELECT:
             for endpoint in client.get_flight_info(flight.FlightDescriptor.for_command(command)).endpoints:
                 client.do_get(endpoint.ticket).read_all()

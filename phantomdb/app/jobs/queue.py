@@ -17,9 +17,9 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core.errors import InvalidArgument, PhantomError
+from phantomdb.core.errors import InvalidArgument, PhantomError, TransactionLost
 from phantomdb.core.support.clock import utc_now
-from phantomdb.protocol.errors import ConnectionLost, Overloaded, TransactionLost
+from phantomdb.protocol.errors import ConnectionLost, Overloaded
 
 if TYPE_CHECKING:
     from phantomdb.embedded.sessions import ProgramSession

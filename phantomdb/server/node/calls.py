@@ -27,6 +27,7 @@ from phantomdb.core.errors import (
     PhantomError,
     RetryableConflict,
     SnapshotClosed,
+    TransactionLost,
     WritesStopped,
 )
 from phantomdb.core.storage.term import LOST
@@ -50,7 +51,7 @@ from phantomdb.protocol.answers import (
     Written,
 )
 from phantomdb.protocol.calls import CALLS, checked
-from phantomdb.protocol.errors import AnswerLost, Overloaded, TransactionLost, Unauthorized, described
+from phantomdb.protocol.errors import AnswerLost, Overloaded, Unauthorized, described
 from phantomdb.protocol.types import type_to_wire
 from phantomdb.protocol.values import unpacked
 from phantomdb.query.errors import StatementCancelled, UndefinedCursor

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, cast
 
-from phantomdb.core.errors import InvalidArgument, LimitExceeded, SnapshotTooOld, TransactionClosed
+from phantomdb.core.errors import InvalidArgument, LimitExceeded, SnapshotTooOld, TransactionClosed, TransactionLost
 from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.protocol.answers import Answer, Done, State
-from phantomdb.protocol.errors import Overloaded, TransactionLost, Unauthorized
+from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.query.roles import CLAIMS
 from phantomdb.query.support.bounded import Bounded
 from phantomdb.query.support.cancellation import Cancellation

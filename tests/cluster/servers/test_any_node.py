@@ -14,9 +14,9 @@ import pymongo
 import pytest
 
 import phantomdb
-from phantomdb.core.errors import PhantomError, RetryableConflict
+from phantomdb.core.errors import PhantomError, RetryableConflict, TransactionLost
 from phantomdb.core.storage.transactions import ISOLATIONS
-from phantomdb.protocol.errors import ConnectionLost, TransactionLost
+from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.transport import Transport

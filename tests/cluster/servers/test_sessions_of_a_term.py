@@ -13,8 +13,9 @@ import pytest
 
 import phantomdb
 from phantomdb.client.database import RemoteDatabase
+from phantomdb.core.errors import TransactionLost
 from phantomdb.core.storage.transactions import ISOLATIONS
-from phantomdb.protocol.errors import ConnectionLost, TransactionLost
+from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
 from tests.support.waiting import lock_waiters

@@ -13,9 +13,9 @@ import psycopg
 import pytest
 
 from phantomdb.cluster.locks import claims, remote
-from phantomdb.core.errors import NotLeader
+from phantomdb.core.errors import NotLeader, TransactionLost
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
-from phantomdb.protocol.errors import AnswerLost, ConnectionLost, TransactionLost
+from phantomdb.protocol.errors import AnswerLost, ConnectionLost
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.query.activity.backends import Backends
 from phantomdb.query.tables.temporary import left_ids

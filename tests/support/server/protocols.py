@@ -25,7 +25,8 @@ from websockets.typing import Subprotocol
 import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.filesystems import MemoryFileSystem
-from phantomdb.protocol import flight_sql, frames
+from phantomdb.frontends.flight import messages
+from phantomdb.protocol import frames
 from phantomdb.query.roles import Role
 from phantomdb.query.sessions.session import Session
 from phantomdb.server import ServerOptions, application, keys
@@ -86,11 +87,12 @@ class Server:
     @cached_property
     def flight(self) -> str:
         """The URL of Flight SQL, which starts with its first use."""
-        from phantomdb.server.flight.port import FlightPort
+        from phantomdb.query.plugins import frontend
+        from phantomdb.server.rpc import RpcServer
 
-        port = self._stack.enter_context(closing(FlightPort("127.0.0.1", 0)))
+        port = self._stack.enter_context(closing(RpcServer(frontend("flight"), "127.0.0.1", 0)))
         self._stack.enter_context(port.serving(self.db, self.admission, b"a secret of the tests"))
-        return str(port.url)
+        return f"grpc://127.0.0.1:{port.port}"
 
     def client(self, kind: type[Client], role: str = "writer", key: str | None = None) -> Any:
         client = kind(self, self.keys[role] if key is None else key)
@@ -425,7 +427,7 @@ class Flight(Client):
     def _descriptor(name: str, **fields: object) -> Any:
         from pyarrow import flight
 
-        return flight.FlightDescriptor.for_command(flight_sql.pack(name, **fields))
+        return flight.FlightDescriptor.for_command(messages.pack(name, **fields))
 
     def sql(self, text: str) -> None:
         import pyarrow as pa
@@ -436,8 +438,8 @@ class Flight(Client):
 
     def act(self, name: str, **fields: object) -> list[Any]:
         with self.call() as options:
-            results = self.connection.do_action((name, flight_sql.pack(f"Action{name}Request", **fields)), options)
-            return [flight_sql.unpack(result.body.to_pybytes())[1] for result in results]
+            results = self.connection.do_action((name, messages.pack(f"Action{name}Request", **fields)), options)
+            return [messages.unpack(result.body.to_pybytes())[1] for result in results]
 
     def begin(self) -> None:
         self.transaction = self.act("BeginTransaction")[0].transaction_id
@@ -445,7 +447,7 @@ class Flight(Client):
 
     def commit(self) -> None:
         transaction, self.transaction = self.transaction, b""
-        self.act("EndTransaction", transaction_id=transaction, action=flight_sql.COMMIT)
+        self.act("EndTransaction", transaction_id=transaction, action=messages.COMMIT)
 
     def close(self) -> None:
         self.connection.close()

@@ -21,18 +21,17 @@ import pyarrow as pa
 
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.storage.transactions import KeyTransaction
-from phantomdb.protocol import flight_sql
+from phantomdb.frontends.flight import messages
+from phantomdb.frontends.flight.batches import batches_of, pieces_of, schema_of
+from phantomdb.frontends.flight.calls import Call
+from phantomdb.frontends.flight.prepared import Request, only_statement, row_of
+from phantomdb.frontends.flight.tickets import GroupSlice, Held, Slice
+from phantomdb.frontends.flight.tokens import NAME_BYTES
 from phantomdb.query.errors import InsufficientPrivilege, InvalidCursorState
 from phantomdb.query.execution.plan_cache import PreparedQuery
 from phantomdb.query.planning import slices
 from phantomdb.query.plans import plan
 from phantomdb.query.values.parameters import own_values
-from phantomdb.server.flight.batches import batches_of, pieces_of, schema_of
-from phantomdb.server.flight.calls import Call
-from phantomdb.server.flight.prepared import Request, only_statement, row_of
-from phantomdb.server.flight.tickets import GroupSlice, Held, Slice
-from phantomdb.server.flight.tokens import NAME_BYTES
-from phantomdb.server.requests.leases import Lease
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.parameters import Parameters
@@ -46,7 +45,7 @@ SLICES, SLICES_MAX = 32, 1000  # the most by default, and on request
 TICKETS_BYTES = 2 << 20  # of all tickets of a query, which must fit one message
 _EXPIRED = (
     "the snapshot of this ticket is gone: ask for the query again. It is kept while it is read, and then for "
-    f"its lease, which the header {flight_sql.LEASE_S} sets"
+    f"its lease, which the header {messages.LEASE_S} sets"
 )
 
 
@@ -80,20 +79,20 @@ def answer(call: Call, request: Request) -> Answer:
 def held(call: Call, run: Callable[[], tuple[pa.Table | None, int]]) -> Answer:
     """Keeps the table that `run` returns; without one it returns the number of changed rows. The place is taken first,
     so that a statement which is refused has done nothing."""
-    service, lease_s = call.service, call.lease_s or call.service.options.page_lease_s
+    results, lease_s = call.host.results, call.lease_s or call.host.limits.result_lease_s
     with ExitStack() as stack:
-        stack.callback(service.result_places.take(call.caller.is_reader).release)
+        stack.callback(results.reserve())
         table, count = run()
         if table is None:
             return Answer(pa.schema([]), [], count)
         name = secrets.token_bytes(NAME_BYTES)
-        service.results.add(Lease(name, call.caller, table, lease_s, stack.pop_all().close))
+        results.add(name, table, lease_s, stack.pop_all().close)
         return Answer(table.schema, [Held(name)], table.num_rows)
 
 
 def _sliced(call: Call, session: Session, request: Request, statement: Statement, parameters: Parameters) -> Answer:
-    lease_s = call.lease_s or call.service.options.page_lease_s
-    asked = call.number(flight_sql.PARTITIONS, 1, SLICES_MAX)
+    lease_s = call.lease_s or call.host.limits.result_lease_s
+    asked = call.number(messages.PARTITIONS, 1, SLICES_MAX)
     with _reading(session, 0, None) as (snapshot, now):
         query, catalog = session.frontend("sql").bind(statement, parameters).statement, session.catalog
         guarded = session.guarded(query, catalog)  # a refusal comes now, and not with each ticket
@@ -108,7 +107,7 @@ def _sliced(call: Call, session: Session, request: Request, statement: Statement
             secrets.token_bytes(NAME_BYTES),
             lease_s,
             not (bounds or parts) and call.lease_s is None,
-            _holder(call),
+            call.host.key_id,
             call.database,
             request.text,
             request.parameters,
@@ -140,10 +139,6 @@ def _parts(session: Session, query: plan.Query, asked: int, most: int) -> list[i
     return [sum(groups[first::count]) for first in range(count)] if count > 1 else []
 
 
-def _holder(call: Call) -> str:
-    return "" if call.caller.key is None else call.caller.key.id
-
-
 @contextmanager
 def _reading(session: Session, snapshot: int, now: datetime | None) -> Iterator[tuple[int, datetime]]:
     """The session reads at this snapshot and time; 0 and None are the present."""
@@ -162,13 +157,13 @@ def _reading(session: Session, snapshot: int, now: datetime | None) -> Iterator[
 
 def _keep(call: Call, ticket: Slice) -> None:
     """Keeps the versions of the ticket's snapshot on this node, and through it in its cluster."""
-    service = call.service
-    if ticket.lease in service.snapshots:
+    snapshots = call.host.snapshots
+    if ticket.lease in snapshots:
         return
     with ExitStack() as stack:
-        stack.callback(service.snapshot_places.take(call.caller.is_reader).release)
-        stack.callback(KeyTransaction(service.database.store, 0, "snapshot", as_of=ticket.snapshot).rollback)
-        service.snapshots.add(Lease(ticket.lease, call.caller, ticket.snapshot, ticket.lease_s, stack.pop_all().close))
+        stack.callback(snapshots.reserve())
+        stack.callback(KeyTransaction(call.host.store, 0, "snapshot", as_of=ticket.snapshot).rollback)
+        snapshots.add(ticket.lease, ticket.snapshot, ticket.lease_s, stack.pop_all().close)
 
 
 def read(call: Call, ticket: Held | Slice, give: Give) -> None:
@@ -176,12 +171,12 @@ def read(call: Call, ticket: Held | Slice, give: Give) -> None:
     if isinstance(ticket, Held):
         _read_held(call, ticket, give)
         return
-    if ticket.holder != _holder(call):
+    if ticket.holder != call.host.key_id:
         raise InsufficientPrivilege("this ticket was issued to another key")
-    call.database, snapshots = ticket.database, call.service.snapshots
+    call.database, snapshots = ticket.database, call.host.snapshots
     try:
         _keep(call, ticket)
-        with snapshots.use(ticket.lease, call.caller), call.session() as session:
+        with snapshots.use(ticket.lease), call.session() as session:
             _read_slice(session, ticket, give)
             if ticket.ends_lease:
                 snapshots.end(ticket.lease)
@@ -192,9 +187,9 @@ def read(call: Call, ticket: Held | Slice, give: Give) -> None:
 
 
 def _read_held(call: Call, ticket: Held, give: Give) -> None:
-    results = call.service.results
-    with results.use(ticket.lease, call.caller) as table:
-        if table is None:
+    results = call.host.results
+    with results.use(ticket.lease) as table:
+        if not isinstance(table, pa.Table):
             raise InvalidCursorState("the result of this ticket was read, has expired, or is of another key or node")
         results.end(ticket.lease)
         give(table.schema)

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING
 import pyarrow as pa
 
 from phantomdb.core.version import __version__
+from phantomdb.frontends.flight.batches import schema_of
 from phantomdb.frontends.sql import descriptions
 from phantomdb.frontends.sql.syntax.parse import split
 from phantomdb.query.errors import QueryError
 from phantomdb.query.functions.text.quoting import quote_ident
-from phantomdb.server.flight.batches import schema_of
 
 if TYPE_CHECKING:
-    from phantomdb.protocol.flight_sql import Message
+    from phantomdb.frontends.flight.messages import Message
     from phantomdb.query.result import Row
     from phantomdb.query.sessions.session import Session
 

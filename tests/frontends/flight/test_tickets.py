@@ -9,7 +9,7 @@ import pytest
 from pyarrow import flight
 
 from phantomdb.core.errors import SnapshotTooOld
-from phantomdb.protocol import flight_sql
+from phantomdb.frontends.flight import messages
 from phantomdb.server import keys
 from phantomdb.server.admission.watchdog import Watchdog
 from tests.support.server.flight import ACCOUNTS, TOTAL, transfer
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
 
 def divided(server: Server, role: str = "reader", key: str | None = None) -> Flight:
     client = server.client(Flight, role, key)
-    client.headers[flight_sql.PARTITIONS] = "4"
+    client.headers[messages.PARTITIONS] = "4"
     return client
 
 

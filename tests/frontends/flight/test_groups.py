@@ -8,7 +8,7 @@ import pytest
 
 from phantomdb.cluster.fragments import answering, asking, group
 from phantomdb.core.storage.sharding.messages import Read
-from phantomdb.protocol import flight_sql
+from phantomdb.frontends.flight import messages
 from phantomdb.query.tables.sharding import shard_tables
 from tests.simulator.local_groups import LocalGroups
 from tests.support.cluster.fragments import Twins
@@ -59,7 +59,7 @@ def test_a_number_of_partitions_joins_groups_or_divides_them_by_keys(
     server: Server, watched: Twins, asked: int, count: int
 ) -> None:
     client = server.client(Flight, "reader")
-    client.headers[flight_sql.PARTITIONS] = str(asked)
+    client.headers[messages.PARTITIONS] = str(asked)
     tickets = client.tickets("SELECT id FROM sale")
     assert len(tickets) == count
     assert sorted(client.rows(*tickets)) == [(number,) for number in range(1, 9001)]

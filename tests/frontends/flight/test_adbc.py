@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import subprocess
+import sys
 from collections.abc import Callable
 from decimal import Decimal
 from pathlib import Path
@@ -15,8 +16,11 @@ import pytest
 from adbc_driver_flightsql import dbapi
 from pyarrow import flight
 
-from phantomdb.protocol import flight_sql
-from phantomdb.server.flight.port import FlightPort
+from phantomdb.errors import InvalidArgument
+from phantomdb.frontends.flight import messages
+from phantomdb.frontends.flight.port import FlightPort
+from phantomdb.query.plugins import frontend
+from phantomdb.server.rpc import RpcServer
 from tests.support.server.flight import adbc
 from tests.support.server.protocols import Flight, Server, code_of
 from tests.support.server.served import serving
@@ -190,7 +194,7 @@ def test_commit_is_refused_for_another_key_or_a_wrong_row_count(server: Server) 
     other.transaction = own.transaction
     with pytest.raises(Exception, match="transaction_lost"):
         other.commit()
-    own.headers[flight_sql.ROWS] = "1"
+    own.headers[messages.ROWS] = "1"
     with pytest.raises(Exception, match="invalid_transaction_state"):
         own.commit()
     assert server.db.sql("SELECT count(*) FROM item").scalar() == 1
@@ -222,10 +226,10 @@ def test_refusals_have_a_code_and_no_traceback(server: Server, text: str, code: 
         (b"", "invalid_argument"),
         (b"SELECT 1", "invalid_argument"),
         (b"\xff" * 20, "invalid_argument"),
-        (flight_sql.pack("CommandStatementQuery", query="ab").replace(b"ab", b"\xff\xfe"), "invalid_argument"),
-        (flight_sql.pack("CommandPreparedStatementQuery", prepared_statement_handle=b"x"), "invalid_argument"),
-        (flight_sql.pack("CommandStatementUpdate", query="SELECT 1"), "invalid_argument"),
-        (flight_sql.pack("CommandGetCatalogs").replace(b"Catalogs", b"Xdbcinfo"), "feature_not_supported"),
+        (messages.pack("CommandStatementQuery", query="ab").replace(b"ab", b"\xff\xfe"), "invalid_argument"),
+        (messages.pack("CommandPreparedStatementQuery", prepared_statement_handle=b"x"), "invalid_argument"),
+        (messages.pack("CommandStatementUpdate", query="SELECT 1"), "invalid_argument"),
+        (messages.pack("CommandGetCatalogs").replace(b"Catalogs", b"Xdbcinfo"), "feature_not_supported"),
     ],
 )
 def test_unknown_commands_are_refused(server: Server, command: bytes, code: str) -> None:
@@ -326,7 +330,7 @@ def test_serve_speaks_tls_and_ends_although_a_client_does_not_read(tmp_path: Pat
         with flight.connect(url, tls_root_certs=certificate.read_bytes()) as connection:
             info = connection.get_flight_info(
                 flight.FlightDescriptor.for_command(
-                    flight_sql.pack(
+                    messages.pack(
                         "CommandStatementQuery",
                         query="SELECT n, repeat('x', 999) FROM generate_series(1, 1000000000) n",
                     )
@@ -338,6 +342,12 @@ def test_serve_speaks_tls_and_ends_although_a_client_does_not_read(tmp_path: Pat
             assert process.wait(PATIENCE_S) == 0
             with pytest.raises(flight.FlightError):
                 stream.read_all()
+
+
+def test_the_port_needs_its_extra(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "google.protobuf", None)
+    with pytest.raises(InvalidArgument, match=r"--flight-port .* 'phantomdb\[flight\]'"):
+        RpcServer(frontend("flight"), "127.0.0.1", 0)
 
 
 def test_a_server_without_the_port_loads_nothing_of_it(tmp_path: Path) -> None:

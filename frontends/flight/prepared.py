@@ -10,17 +10,17 @@ import msgspec
 import pyarrow as pa
 
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.frontends.flight import messages
+from phantomdb.frontends.flight.batches import checked, schema_of
 from phantomdb.frontends.sql import descriptions
 from phantomdb.frontends.sql.syntax.parse import Statement, split
-from phantomdb.protocol import flight_sql
 from phantomdb.query.errors import FeatureNotSupported
 from phantomdb.query.values import Interval
-from phantomdb.server.flight.batches import checked, schema_of
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.flight.calls import Call
     from phantomdb.frontends.sql.parameters import Parameters
     from phantomdb.query.sessions.session import Session
-    from phantomdb.server.flight.calls import Call
 
 # They would change a session that ends with their call.
 _OF_SESSIONS = {"VariableSetStmt": "SET", "PrepareStmt": "PREPARE", "ListenStmt": "LISTEN"}
@@ -73,7 +73,7 @@ def prepare(call: Call, request: Request) -> bytes:
                 "dataset_schema": schema_of(*columns),
                 "parameter_schema": schema_of([f"${number + 1}" for number in range(len(types))], types),
             }
-    return flight_sql.pack(
+    return messages.pack(
         "ActionCreatePreparedStatementResult",
         prepared_statement_handle=request.handle,
         **{name: bytes(schema.serialize()) for name, schema in schemas.items()},

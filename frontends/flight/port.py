@@ -1,4 +1,4 @@
-"""The port of Flight SQL. gRPC owns its socket and threads; the port outlives a database that is opened again."""
+"""The port of Flight SQL. gRPC owns its socket and threads."""
 
 from __future__ import annotations
 
@@ -8,18 +8,20 @@ import threading
 import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 import pyarrow as pa
 from pyarrow import flight
 
-from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import GroupUnavailable, InvalidArgument, NotLeader, PhantomError
 from phantomdb.core.support.stopping import waiting
-from phantomdb.protocol import flight_sql
-from phantomdb.protocol.errors import ConnectionLost, Overloaded, Unauthorized
+from phantomdb.frontends.flight import changes, messages, metadata, prepared, queries, transactions
+from phantomdb.frontends.flight.calls import Call
+from phantomdb.frontends.flight.prepared import Request
+from phantomdb.frontends.flight.tickets import GroupSlice, Held, Slice
+from phantomdb.frontends.flight.tokens import Connections, Token, key_of
+from phantomdb.frontends.flight.transactions import LOOK_S
 from phantomdb.query.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,
@@ -27,22 +29,11 @@ from phantomdb.query.errors import (
     StatementTimeout,
 )
 from phantomdb.query.sqlstates import sqlstate_of
-from phantomdb.server.admission.client import Kind
-from phantomdb.server.flight import changes, metadata, prepared, queries
-from phantomdb.server.flight.calls import Call, Service
-from phantomdb.server.flight.prepared import Request
-from phantomdb.server.flight.tickets import GroupSlice, Held, Slice
-from phantomdb.server.flight.tokens import Token, key_of
-from phantomdb.server.flight.transactions import LOOK_S
-from phantomdb.server.listening import listen
 
 if TYPE_CHECKING:
-    from phantomdb.embedded.database import Database
-    from phantomdb.server.admission.admission import Admission
-    from phantomdb.server.cluster.database_host import DatabaseHost
+    from phantomdb.query.frontends.rpc import Address, LogIn, RpcHost
 
 Context = Any  # flight.ServerCallContext, which is valid until its call has ended
-OPENING_S = 30.0  # how long a call waits for the database to be opened
 CLOSING_S = 2.0  # for gRPC to stop; it would wait for ever for a client that does not read
 BATCHES_AHEAD = 2
 PARAMETERS_BYTES = 256 << 20  # of one call; they are kept in memory
@@ -50,12 +41,14 @@ MESSAGE_BYTES = 700  # of an error
 CLOSED = 1  # CloseSessionResult.status
 _ACTIONS = ("BeginTransaction", "EndTransaction", "CreatePreparedStatement", "ClosePreparedStatement", "CloseSession")
 # None is CANCELLED, which pyarrow's client turns into a KeyboardInterrupt.
-_STATUSES = (
-    (Unauthorized, flight.FlightUnauthenticatedError),
-    (InsufficientPrivilege, flight.FlightUnauthorizedError),
-    (StatementTimeout, flight.FlightTimedOutError),
-    ((Overloaded, ConnectionLost, NotLeader, GroupUnavailable), flight.FlightUnavailableError),
-)
+_STATUSES = {
+    "unauthorized": flight.FlightUnauthenticatedError,
+    InsufficientPrivilege.code: flight.FlightUnauthorizedError,
+    StatementTimeout.code: flight.FlightTimedOutError,
+    **dict.fromkeys(
+        ("overloaded", "connection_lost", NotLeader.code, GroupUnavailable.code), flight.FlightUnavailableError
+    ),
+}
 
 
 @contextmanager
@@ -63,10 +56,10 @@ def _as_status() -> Iterator[None]:
     """pyarrow would send the traceback of any other exception to the client."""
     try:
         yield
-    except Exception as raised:  # noqa: BLE001 - Call.start() has logged what is not ours
+    except Exception as raised:  # noqa: BLE001 - the host has logged what is not ours
         error = raised if isinstance(raised, PhantomError) else PhantomError("internal error; see the server's log")
         facts = {"code": error.code, "sqlstate": sqlstate_of(error), "retry": error.retry}
-        status = next((status for kind, status in _STATUSES if isinstance(error, kind)), flight.FlightServerError)
+        status = _STATUSES.get(error.code, flight.FlightServerError)
         if status is flight.FlightUnavailableError and error.is_partly_committed:  # gRPC's clients repeat such calls
             status = flight.FlightServerError
         # The message travels in a header, three times over, and gRPC drops those beyond 8 KiB.
@@ -101,38 +94,19 @@ class _Handshake(flight.ServerAuthHandler):  # type: ignore[misc]
 
 
 class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
-    """Listens at once, and answers inside serving(). Raises OSError if the port is in use."""
+    """Listens and answers at once."""
 
-    def __init__(
-        self, host: str, port: int, certificate: Path | None = None, certificate_key: Path | None = None
-    ) -> None:
-        self._service: Service | None = None
-        self._is_serving = threading.Event()
-        with listen(host, port) as probe:  # its errors say more than gRPC's
-            address = probe.getsockname()[0]
-        scheme, pairs = "grpc", None
-        if certificate is not None:
-            scheme, pairs = "grpc+tls", [(certificate.read_bytes(), (certificate_key or certificate).read_bytes())]
+    def __init__(self, address: Address, tls: tuple[bytes, bytes] | None, log_in: LogIn) -> None:
+        self._log_in, self._connections, self._ip = log_in, Connections(), address[0]
+        self.scheme = "grpc" if tls is None else "grpc+tls"
         super().__init__(
-            f"{scheme}://{_bracketed(address)}:{port}", _Handshake(), pairs, middleware={"headers": _HeaderReader()}
+            f"{self.scheme}://{_bracketed(self._ip)}:{address[1]}",
+            _Handshake(),
+            None if tls is None else [tls],
+            middleware={"headers": _HeaderReader()},
         )
-        self._address = address, self.port
-        self.url = f"{scheme}://{_bracketed(host)}:{self.port}"
-
-    @contextmanager
-    def serving(
-        self, database: Database, admission: Admission, secret: bytes, host: DatabaseHost | None = None
-    ) -> Iterator[None]:
-        """Serves the database during the block. `secret` is the server's key (node/gate.py)."""
-        with closing(Service(database, admission, secret, host)) as self._service:
-            self._is_serving.set()
-            try:
-                yield
-            finally:
-                self._is_serving.clear()
 
     def close(self) -> None:
-        self._is_serving.set()  # the closed service refuses those who wait
         for reference in weakref.getweakrefs(self):  # pyarrow would wait for gRPC again when the process ends
             if isinstance(finalizer := reference.__callback__, weakref.finalize):
                 finalizer.atexit = False
@@ -141,9 +115,9 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
         stopping.join(CLOSING_S)
 
     def _open(self, context: Context, size: int) -> Call:
-        if not self._is_serving.wait(OPENING_S) or self._service is None:
-            raise ConnectionLost("the server's database is not open")
-        call = Call(self._service, context.get_middleware("headers").values, context.peer(), self._address)
+        headers = context.get_middleware("headers").values
+        host = self._log_in(key_of(headers), _address_of(context.peer()), (self._ip, self.port))
+        call = Call(host, headers, self._connections)
         try:
             call.require_size(size)
         except BaseException:
@@ -161,17 +135,17 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
 
     def get_flight_info(self, context: Context, descriptor: flight.FlightDescriptor) -> flight.FlightInfo:
         with self._call(context, len(descriptor.command or b"")) as (call, run):
-            name, command = flight_sql.unpack(descriptor.command or b"")
+            name, command = messages.unpack(descriptor.command or b"")
             if call.is_adbc and not call.token.connection:
                 _record_transaction(context, call, call.token.transaction)
             if name in metadata.COMMANDS:
                 answer = run("metadata", lambda: queries.held(call, lambda: (_described(call, name, command), -1)))
             else:
                 request = _request(call, name, command, "Query")
-                answer = run("query", lambda: queries.answer(call, request), Kind.STATEMENT, request.transaction)
-            nodes, seal = _nodes(call.service.host), call.service.seal
+                answer = run("query", lambda: queries.answer(call, request), "statement", request.transaction)
+            nodes = call.host.nodes()
             endpoints = [
-                flight.FlightEndpoint(seal.close(ticket), _locations(call.service.host, nodes, ticket, at))
+                flight.FlightEndpoint(call.seal.close(ticket), _locations(call.host, nodes, ticket, at))
                 for at, ticket in enumerate(answer.tickets)
             ]
             return flight.FlightInfo(answer.schema, descriptor, endpoints, answer.row_count, -1)
@@ -196,7 +170,7 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
                             call.cancellation.check()
                 ready.put(item)
 
-            future = call.start("read", lambda: queries.read(call, call.service.seal.open(sealed), give))
+            future = call.start("read", lambda: queries.read(call, call.seal.open(sealed), give))
             future.add_done_callback(lambda _: ready.put(None))
             try:
                 while True:
@@ -221,12 +195,12 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
         writer: flight.FlightMetadataWriter,
     ) -> None:
         with self._call(context, len(descriptor.command or b"")) as (call, run):
-            name, command = flight_sql.unpack(descriptor.command or b"")
+            name, command = messages.unpack(descriptor.command or b"")
             if name == "CommandStatementIngest":
                 command.transaction_id = call.transaction_for(command.transaction_id)
                 with changes.received(call, command, reader.schema, _batches(context, reader)) as file:
                     count = run(
-                        "ingest", lambda: changes.ingest(call, command, file), Kind.TRANSFER, command.transaction_id
+                        "ingest", lambda: changes.ingest(call, command, file), "transfer", command.transaction_id
                     )
             else:
                 binds = name == "CommandPreparedStatementQuery"
@@ -240,11 +214,11 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
                     )
                 if binds:
                     writer.write(
-                        flight_sql.encode("DoPutPreparedStatementResult", prepared_statement_handle=request.handle)
+                        messages.encode("DoPutPreparedStatementResult", prepared_statement_handle=request.handle)
                     )
                     return
-                count = run("update", lambda: changes.update(call, request), Kind.STATEMENT, request.transaction)
-            writer.write(flight_sql.encode("DoPutUpdateResult", record_count=count))
+                count = run("update", lambda: changes.update(call, request), "statement", request.transaction)
+            writer.write(messages.encode("DoPutUpdateResult", record_count=count))
 
     # ---------------------------------------------------------------- actions
 
@@ -256,42 +230,47 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
         with self._call(context, action.body.size) as (call, run):
             if action.type not in _ACTIONS:
                 raise FeatureNotSupported(f"the action {action.type[:100]} is not supported")
-            transactions = call.service.transactions
             if action.type == "CloseSession":
-                run("end", lambda: transactions.end(call, call.transaction_for(b""), flight_sql.ROLLBACK), Kind.CONTROL)
-                return [flight_sql.encode("CloseSessionResult", status=CLOSED)]
-            name, command = flight_sql.unpack(action.body.to_pybytes())
+                run("end", lambda: transactions.end(call, call.transaction_for(b""), messages.ROLLBACK), "control")
+                return [messages.encode("CloseSessionResult", status=CLOSED)]
+            name, command = messages.unpack(action.body.to_pybytes())
             if name != f"Action{action.type}Request":
                 raise InvalidArgument(f"{name} does not belong to the action {action.type}")
             if action.type == "BeginTransaction":
-                begun = run("begin", lambda: transactions.begin(call), Kind.CONTROL)
+                begun = run("begin", lambda: transactions.begin(call), "control")
                 _record_transaction(context, call, begun)
-                return [flight_sql.pack("ActionBeginTransactionResult", transaction_id=begun)]
+                return [messages.pack("ActionBeginTransactionResult", transaction_id=begun)]
             if action.type == "EndTransaction":
                 run(
                     "end",
                     lambda: transactions.end(call, command.transaction_id, command.action),
-                    Kind.TRANSFER,
+                    "transfer",
                     command.transaction_id,
                 )
                 _record_transaction(context, call, b"")
             elif action.type == "CreatePreparedStatement":
                 request = Request(command.query, command.transaction_id)
-                return [run("prepare", lambda: prepared.prepare(call, request), Kind.STATEMENT, request.transaction)]
+                return [run("prepare", lambda: prepared.prepare(call, request), "statement", request.transaction)]
             return []
 
 
 def _record_transaction(context: Context, call: Call, transaction: bytes) -> None:
     """Notes the transaction that a connection of ADBC's driver is in from now on, and sends its next token."""
     if call.is_adbc:
-        context.add_header("authorization", call.service.connections.record(call.token, transaction).header)
+        context.add_header("authorization", call.connections.record(call.token, transaction).header)
+
+
+def _address_of(peer: str) -> Address:
+    """`peer` is gRPC's name for the other end, such as ipv4:127.0.0.1:5000."""
+    host, _, port = peer.partition(":")[2].rpartition(":")
+    return host.replace("%5B", "").replace("%5D", "").strip("[]"), int(port)
 
 
 def _bracketed(host: str) -> str:
     return f"[{host}]" if ":" in host else host
 
 
-def _request(call: Call, name: str, command: flight_sql.Message, kind: str) -> Request:
+def _request(call: Call, name: str, command: messages.Message, kind: str) -> Request:
     """Returns the request that a command of the kind "Query" or "Update" makes. Raises InvalidArgument for another
     command."""
     if name == f"CommandStatement{kind}":
@@ -302,7 +281,7 @@ def _request(call: Call, name: str, command: flight_sql.Message, kind: str) -> R
     return msgspec.structs.replace(request, transaction=call.transaction_for(request.transaction))
 
 
-def _described(call: Call, name: str, command: flight_sql.Message) -> pa.Table:
+def _described(call: Call, name: str, command: messages.Message) -> pa.Table:
     with call.session() as session:
         return metadata.COMMANDS[name](session, command)
 
@@ -314,28 +293,14 @@ def _batches(context: Context, reader: flight.MetadataRecordBatchReader) -> Iter
         raise StatementCancelled("the client is gone")
 
 
-def _locations(host: DatabaseHost | None, nodes: dict[int, str], ticket: Held | Slice, position: int) -> list[str]:
+def _locations(host: RpcHost, nodes: dict[int, str], ticket: Held | Slice, position: int) -> list[str]:
     """A group's partition has that group's leader first, and any other partition another node than the one before it.
     All other nodes follow, in case the first is lost."""
     if not isinstance(ticket, Slice) or not nodes:
         return []
     urls, first = list(nodes.values()), position % len(nodes)
-    if isinstance(ticket, GroupSlice) and host is not None and host.member is not None:
-        group = (ticket.hash_slots & -ticket.hash_slots).bit_length() - 1  # it has the number of its first hash slot
-        if (leader := nodes.get(host.member.groups.leader(group))) is not None:
+    if isinstance(ticket, GroupSlice):
+        hash_slot = (ticket.hash_slots & -ticket.hash_slots).bit_length() - 1  # the group's first
+        if (leader := nodes.get(host.leader(hash_slot))) is not None:
             first = urls.index(leader)
     return urls[first:] + urls[:first]
-
-
-def _nodes(host: DatabaseHost | None) -> dict[int, str]:
-    """Where the nodes of the cluster speak Flight SQL, by their numbers and this one first; nothing if there is no
-    other."""
-    if host is None or (member := host.member) is None:
-        return {}
-    there = {*member.node.connected, member.replica} & {*member.node.raft.members.all}
-    found = sorted(
-        (location.replica != member.replica, location.flight, node_of(location.replica))
-        for location in list(member.identity.locations.values())
-        if location.flight and location.replica in there
-    )
-    return {node: url for _, url, node in found} if len(found) > 1 else {}

@@ -6,8 +6,8 @@ import pytest
 from pyarrow import flight
 
 from phantomdb.core.errors import GroupUnavailable
+from phantomdb.frontends.flight.port import _as_status
 from phantomdb.query.state.partial_commits import note_partial_commit
-from phantomdb.server.flight.port import _as_status
 
 
 def test_a_lost_group_is_unavailable_only_before_a_commit() -> None:

@@ -11,7 +11,7 @@ from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.protocol import flight_sql
+from phantomdb.frontends.flight import messages
 
 
 class Held(msgspec.Struct, tag=True, frozen=True):
@@ -49,11 +49,11 @@ class Seal:
 
     def close(self, ticket: Held | Slice) -> bytes:
         sealed = bytes(self._box.encrypt(msgspec.msgpack.encode(ticket)))
-        return flight_sql.pack("TicketStatementQuery", statement_handle=sealed)
+        return messages.pack("TicketStatementQuery", statement_handle=sealed)
 
     def open(self, data: bytes) -> Held | Slice:
         """Raises InvalidArgument."""
-        _, message = flight_sql.unpack(data)
+        _, message = messages.unpack(data)
         try:
             ticket: Held | Slice = msgspec.msgpack.decode(
                 self._box.decrypt(getattr(message, "statement_handle", b"")), type=Held | Slice | GroupSlice

@@ -10,18 +10,18 @@ from typing import IO, TYPE_CHECKING
 import pyarrow as pa
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
+from phantomdb.frontends.flight import messages, transactions
+from phantomdb.frontends.flight.batches import checked
+from phantomdb.frontends.flight.prepared import Request, only_statement, rows_of
 from phantomdb.frontends.sql.syntax.parse import CHANGES
-from phantomdb.protocol import flight_sql
 from phantomdb.query.errors import DuplicateTable, FeatureNotSupported, InsufficientPrivilege, UndefinedTable
 from phantomdb.query.loading.load import column_definitions, load
 from phantomdb.query.loading.names import Name
 from phantomdb.query.roles import Role
-from phantomdb.server.flight.batches import checked
-from phantomdb.server.flight.prepared import Request, only_statement, rows_of
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.flight.calls import Call
     from phantomdb.query.sessions.session import Session
-    from phantomdb.server.flight.calls import Call
 
 MEMORY_BYTES = 8 << 20  # of an upload; more goes to a temporary file
 
@@ -66,10 +66,10 @@ def limited(call: Call, batches: Iterable[pa.RecordBatch], most_bytes: int) -> I
 
 @contextmanager
 def received(
-    call: Call, command: flight_sql.Message, schema: pa.Schema, batches: Iterable[pa.RecordBatch]
+    call: Call, command: messages.Message, schema: pa.Schema, batches: Iterable[pa.RecordBatch]
 ) -> Iterator[IO[bytes]]:
     """The data of an ingestion, as a stream. It is read first, so a slow client holds no admission slot or lock."""
-    if call.caller.role is Role.READER:
+    if call.host.role is Role.READER:
         raise InsufficientPrivilege("the role reader may not change rows")
     if command.temporary or command.options:
         raise FeatureNotSupported(
@@ -77,44 +77,44 @@ def received(
             if command.temporary
             else f'the option "{command.options[0].key}" of ingestion is not supported'
         )
-    service = call.service
+    host = call.host
     with (
-        service.transactions.leases.use(command.transaction_id, call.caller),  # it must not run out meanwhile
-        tempfile.SpooledTemporaryFile(MEMORY_BYTES, dir=service.database.store.options.temporary_folder) as file,
+        host.transactions.use(command.transaction_id),  # it must not run out meanwhile
+        tempfile.SpooledTemporaryFile(MEMORY_BYTES, dir=host.store.options.temporary_folder) as file,
     ):
         with pa.ipc.new_stream(file, schema) as writer:
-            for batch in limited(call, batches, service.options.file_bytes_max):
+            for batch in limited(call, batches, host.limits.file_bytes):
                 writer.write_batch(batch)
         file.seek(0)
         yield file
 
 
-def ingest(call: Call, command: flight_sql.Message, file: IO[bytes]) -> int:
+def ingest(call: Call, command: messages.Message, file: IO[bytes]) -> int:
     """The number of rows. Raises the errors of CREATE TABLE and of INSERT."""
     if not command.transaction_id:
         call.database = command.catalog or call.database
         with call.session() as session:
             return _ingest(session, command, file)
-    with call.service.transactions.use(call, command.transaction_id) as transaction, transaction.session.failing():
+    with transactions.use(call.host, command.transaction_id) as transaction, transaction.session.failing():
         count = _ingest(transaction.session, command, file)
         transaction.ingested += count
         return count
 
 
-def _ingest(session: Session, command: flight_sql.Message, file: IO[bytes]) -> int:
+def _ingest(session: Session, command: messages.Message, file: IO[bytes]) -> int:
     options, schema, catalog = command.table_definition_options, command.schema or "public", session.catalog
     if command.catalog not in ("", session.name) or not command.table:
         raise InvalidArgument(f'the ingestion needs a table in the database "{session.name}"')
     database = catalog.database(session.name)
     namespace = None if database is None else catalog.schema(database.id, schema)
     exists = namespace is not None and catalog.find([namespace.id], command.table) is not None
-    if exists and options.if_exists not in (flight_sql.APPEND, flight_sql.REPLACE):
+    if exists and options.if_exists not in (messages.APPEND, messages.REPLACE):
         raise DuplicateTable(f'relation "{command.table}" already exists')
-    if not exists and options.if_not_exist != flight_sql.CREATE_MISSING:
+    if not exists and options.if_not_exist != messages.CREATE_MISSING:
         raise UndefinedTable(f'relation "{command.table}" does not exist')
     data, sql = pa.ipc.open_stream(file), session.frontend("sql")
     name = Name(schema, command.table)
-    creates = not exists or options.if_exists == flight_sql.REPLACE
+    creates = not exists or options.if_exists == messages.REPLACE
     with _atomic(session) if creates else nullcontext():  # a load by itself has faster ways
         if creates:
             if exists:
