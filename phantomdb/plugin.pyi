@@ -43,6 +43,11 @@ from phantomdb.query.catalog.objects import (
     View,
 )
 from phantomdb.query.catalog.rights import Rights, denied, rights_of
+from phantomdb.query.collections.choice import cheapest_path
+from phantomdb.query.collections.guarded import GuardedStore
+from phantomdb.query.collections.paths import AccessPath, Conjunct, Ties
+from phantomdb.query.collections.rows import RowStore
+from phantomdb.query.collections.sizes import StoredSizes
 from phantomdb.query.context import ProgramFunctions
 from phantomdb.query.context import current as current_statement
 from phantomdb.query.enforcement.routes import Router
@@ -348,6 +353,13 @@ __all__ = [  # noqa: RUF022
     # Collections
     "encode_document",
     "decode_document",
+    "Conjunct",
+    "StoredSizes",
+    "GuardedStore",
+    "RowStore",
+    "cheapest_path",
+    "AccessPath",
+    "Ties",
     # Fields in Python
     "AnnotationValidator",
     "Unfit",

@@ -35,7 +35,7 @@ from phantomdb.frontends.document.expressions.base import CHECK
 from phantomdb.frontends.document.expressions.compiler import compile_evaluate
 from phantomdb.frontends.document.filters.columns import ColumnOperands
 from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
-from phantomdb.frontends.document.indexes.access import AccessPath, Sort
+from phantomdb.frontends.document.indexes.access import Sort
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.planning import plans
 from phantomdb.frontends.document.planning.few import few_of
@@ -69,7 +69,7 @@ from phantomdb.frontends.document.storage.opening import documents_of, documents
 from phantomdb.frontends.document.storage.tables import ID, default_locale, document_table
 from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
-from phantomdb.plugin import InsufficientPrivilege, PipelineView, StatementTimeout, Table, spooled
+from phantomdb.plugin import AccessPath, InsufficientPrivilege, PipelineView, StatementTimeout, Table, spooled
 from phantomdb.query._ext.rows.documents import Grouping
 from phantomdb.query.support.library_contents import require_library
 

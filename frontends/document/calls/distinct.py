@@ -8,9 +8,8 @@ from collections.abc import Iterator
 from phantomdb.frontends.document.sorting import path_values
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.values import Document
-from phantomdb.plugin import JSON_NULL
+from phantomdb.plugin import JSON_NULL, AccessPath
 from phantomdb.query._ext.rows.documents import ROWS, DocumentScan
-from phantomdb.query.indexes.layout import IndexLayout as EntryLayout
 
 
 def one_of_each(documents: Documents, path: str) -> list[Document] | None:
@@ -25,7 +24,7 @@ def one_of_each(documents: Documents, path: str) -> list[Document] | None:
             and (documents.table.index_keys(index.index)[0][0] == path)
         ):
             try:
-                return list(_each(documents, index, tuple(path.split("."))))
+                return list(_each(documents, AccessPath(index, [index.keys.all_values()]), tuple(path.split("."))))
             except _Alike:
                 return None
     return None
@@ -35,8 +34,10 @@ class _Alike(Exception):
     """Different values share a key: objects with the same fields in another order."""
 
 
-def _each(documents: PlainDocuments, index: EntryLayout, path: tuple[str, ...]) -> Iterator[Document]:
-    for (value,), entries in index.skip_scan(documents.core, index.keys.all_values(), False, 1):
+def _each(documents: PlainDocuments, access: AccessPath, path: tuple[str, ...]) -> Iterator[Document]:
+    index = access.index
+    assert index is not None
+    for (value,), entries in index.skip_scan(documents.core, access.ranges[0], False, 1):
         if isinstance(value, dict | list):
             raise _Alike
         scan = DocumentScan(documents.plain, documents.core, None, index.keys.codec, [entries])

@@ -18,7 +18,7 @@ from phantomdb.frontends.document.indexes.definitions import id_definition
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.names import create, find, find_view, is_listed, pipeline_of, schemas
 from phantomdb.frontends.document.storage.tables import default_locale, document_table, is_of_id
-from phantomdb.plugin import Definitions, PipelineView, Role, Table
+from phantomdb.plugin import Definitions, PipelineView, Role, RowStore, Table
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
@@ -241,7 +241,8 @@ def run_convert(session: Session, command: Mapping[str, object]) -> Document:
                 Definitions(session, rows).drop_index(table.id, index.name)
         Definitions(session, rows).set_cap(table.id, size, 0)
         capped = document_table(session.engine, rows.catalog.table(table.id))
-        RowDocuments(rows.unguarded, session.engine, capped).fit_to_cap(is_logged=table.cap is not None)
+        documents = RowDocuments(RowStore(rows.unguarded, capped.layout), session.engine, capped)
+        documents.fit_to_cap(is_logged=table.cap is not None)
         if table.cap is None:
             logging.getLogger(LOGGER).warning(
                 "the order of the inserts into %r is not known: its cap removes the lowest _id first", name

@@ -84,7 +84,7 @@ def run_list_databases(session: Session, command: Mapping[str, object]) -> Docum
             entry: Document = {"name": database.name}
             if not options.get("nameOnly"):
                 each = [Measures(session, rows, table) for table in tables if may_measure(session, rows, table)]
-                size = sum(measures.of_rows() + sum(measures.of_indexes().values()) for measures in each)
+                size = sum(measures.stored.of_rows() + sum(measures.of_indexes().values()) for measures in each)
                 entry |= {"sizeOnDisk": Int64(size), "empty": False}
             databases += [entry] if wanted.matches(entry) else []
     if options.get("nameOnly"):

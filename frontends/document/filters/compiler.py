@@ -33,11 +33,11 @@ from phantomdb.frontends.document.column_order import (
 from phantomdb.frontends.document.datetimes import has_microseconds, in_utc
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text, of_some_depth
 from phantomdb.frontends.document.expressions.base import CHECK, Variables, is_true
-from phantomdb.frontends.document.filters.conjuncts import Conjunct, FilterTerms, has_operators, is_regex, option_flags
+from phantomdb.frontends.document.filters.conjuncts import FilterTerms, has_operators, is_regex, option_flags
 from phantomdb.frontends.document.filters.text import TextQuery, text_query, uses_text, without_text
 from phantomdb.frontends.document.operands import compile_pattern, truncated, type_mask, whole
 from phantomdb.frontends.document.values import SCALARS, Document, Regex
-from phantomdb.plugin import check_call
+from phantomdb.plugin import Conjunct, check_call
 from phantomdb.query import context
 from phantomdb.query._ext.rows.documents import Matcher
 

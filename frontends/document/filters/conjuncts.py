@@ -15,13 +15,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from bson import ObjectId
-from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.values import MISSING, SCALARS, Regex
-from phantomdb.plugin import Interval
+from phantomdb.plugin import Conjunct, Interval
 
 _OPTIONS = {"i": re.IGNORECASE, "m": re.MULTILINE, "s": re.DOTALL, "x": re.VERBOSE, "u": re.UNICODE}
 _REGEXES = (Regex, re.Pattern)
@@ -35,22 +34,6 @@ _LEAST: dict[object, object] = {
     **dict.fromkeys(("objectId", 7), ObjectId(bytes(12))),
     **dict.fromkeys(("number", "int", "long", "double", "decimal", 1, 16, 18, 19), float("-inf")),
 }
-
-
-class Conjunct(Struct):
-    """A condition that must hold, and that an index can serve. `operator`: eq, lt, lte, gt, gte; in, whose value is a
-    list; exists, missing. The value None also means "missing".
-
-    `denies`: the comparison must be false, so that missing values and those of other classes match, too. `is_whole`: an
-    array is compared as one value, not by its elements. `element`: conditions with the same number must hold for the
-    same element of an array; 0: each may hold for another one."""
-
-    path: str
-    operator: str
-    value: Any
-    denies: bool = False
-    is_whole: bool = False
-    element: int = 0
 
 
 def is_regex(value: object) -> bool:

@@ -8,9 +8,9 @@ from typing import Any
 
 from bson.json_util import loads
 
-from phantomdb.frontends.document.filters.conjuncts import Conjunct, has_operators
+from phantomdb.frontends.document.filters.conjuncts import has_operators
 from phantomdb.frontends.document.values import order_key
-from phantomdb.plugin import Index
+from phantomdb.plugin import Conjunct, Index
 
 SPARSE = "sparse"  # the text of the predicate of a sparse index
 

@@ -19,9 +19,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
-from phantomdb.frontends.document.indexes.access import AccessPath, Sort
+from phantomdb.frontends.document.indexes.access import Sort
+from phantomdb.frontends.document.indexes.ties import is_in_place
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.storage.documents import Documents, Match, PlainDocuments
+from phantomdb.plugin import AccessPath
 from phantomdb.query.engine.counts import counted
 
 if TYPE_CHECKING:
@@ -76,7 +78,7 @@ class FirstOfGroups(Struct):
             if not _is_exact(values[-1]):
                 return None
             for match in itertools.islice(documents.read(replace(access, ranges=[entries]), filter_), 1):
-                if access.ties is not None and not access.ties.is_in_place(match.document):
+                if access.ties is not None and not is_in_place(access.ties, match.document):
                     return None
                 matches.append(match)
         return iter(matches)

@@ -17,8 +17,8 @@ from phantomdb.frontends.document.planning import plans
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.document.indexes.access import AccessPath
     from phantomdb.frontends.document.stages.base import Pipeline
+    from phantomdb.plugin import AccessPath
 
 # The cost of a document in the stages, in rows of plans.LEAST_ROWS.
 GROUPED_COST = 4  # the scan itself groups it
@@ -48,10 +48,10 @@ def path_to_few(
     # On a sharded table each document costs a round trip, which a plan saves.
     if not is_narrow or len(access.ranges) >= bound or documents.table.table.spread_by:
         return None, 0
-    if (entries := documents.few_entries(access, bound)) is None:
+    if (entries := access.few_entries(documents.core, bound)) is None:
         return None, 0
     if in_key_order and not _is_in_key_order(access):
-        access = documents.at_keys(sorted(documents.row_keys(access, entries)))
+        access = documents.at_keys(sorted(access.row_keys(documents.table.layout, entries)))
     return access, sum(map(len, entries))
 
 

@@ -18,12 +18,12 @@ from typing import TYPE_CHECKING
 from bson import ObjectId
 from msgspec import Struct
 
-from phantomdb.core._ext.storage.transactions import TransactionKeySpace
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, ConstraintFailure, DuplicateKey, ShardKeyNotFound
 from phantomdb.frontends.document.expressions.base import CHECK
 from phantomdb.frontends.document.filters.compiler import TRUE, Filter
-from phantomdb.frontends.document.indexes.access import NATURAL, AccessPath, Sort, choose
+from phantomdb.frontends.document.indexes.access import NATURAL, Sort, choose
+from phantomdb.frontends.document.indexes.ties import in_order
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.scores import ANY_SCORE, TEXT_SCORE, scored
 from phantomdb.frontends.document.search.indexes import text_index
@@ -32,27 +32,23 @@ from phantomdb.frontends.document.storage.sizes import bson_size, check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin import (
+    AccessPath,
+    EntryReader,
     IntegrityViolation,
     PhantomError,
-    RowNotWanted,
-    RowStatement,
+    RowStore,
     RowTransaction,
-    TableWriter,
     UniqueViolation,
     utc_now,
 )
-from phantomdb.query._ext import rows as index_search
 from phantomdb.query._ext.rows.documents import COUNT, ROWS, DocumentScan, Matcher
-from phantomdb.query._ext.rows.writing import require_unchanged
-from phantomdb.query.catalog.keys import ROWS_PREFIX
 from phantomdb.query.indexes.keys import Row
-from phantomdb.query.tables.capped import CappedLog
 from phantomdb.query.tables.collections import SHARD_KEY, with_old_times
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.frontends.document.arguments import Hint
-    from phantomdb.plugin import EntryReader, Index, QueryEngine
+    from phantomdb.plugin import Index, QueryEngine
     from phantomdb.query._ext.rows.writing import DocumentWriter
     from phantomdb.query.library.indexes.text.phrases import PhraseSearch
 
@@ -127,7 +123,7 @@ class Documents:
         if not sort or access.is_sorted:
             self.first_batch = min(limit or FIRST_BATCH, FIRST_BATCH)
             matches = self.read(access, filter_)
-            return matches if access.ties is None else access.ties.in_order(matches, self.table.operands, self.sorted)
+            return matches if access.ties is None else in_order(access.ties, matches, self.table.operands, self.sorted)
         key = compile_sort_key(self.table.operands.sort(sort))
         wanted = [path.partition(".")[0] for path, _ in sort]
         return self.sorted(self.read(access, filter_, wanted), lambda match: key(match.document), limit)
@@ -182,7 +178,7 @@ class Documents:
 
     def entry_reader(self, index: Index) -> EntryReader:
         """Returns a reader for one search of an index. The caller closes it."""
-        return index_search.EntryReader(self.core, self.check)
+        return EntryReader(self.core, self.check)
 
     def require_fields_of(self, filter_: Filter, sort: Sort = ()) -> None:
         """Raises InsufficientPrivilege unless the session's role may read the table, and these fields."""
@@ -196,34 +192,8 @@ class Documents:
         if not (filter_.conjuncts or filter_.choices):
             return None
         access = self.access_path(filter_)
-        entries = self.few_entries(access, FEW_MATCHES)
-        return None if entries is None else self.row_keys(access, entries)
-
-    def few_entries(self, access: AccessPath, too_many: int) -> list[list[tuple[bytes, bytes]]] | None:
-        """For each part of an access path, the keys in its ranges, and for an index their values. None: there are
-        `too_many`, or no condition narrows the path."""
-        space, left, found = TransactionKeySpace(self.core, ROWS_PREFIX), too_many, []
-        for part in access.parts or [access]:
-            if part.planned is None or part.planned.is_everything:
-                return None
-            entries: list[tuple[bytes, bytes]] = []
-            for start, stop in part.ranges:
-                scan = space.scan(start, stop, False, left - len(entries))
-                entries += [(key, b"") for key, _ in scan] if part.index is None else scan
-                if len(entries) >= left:
-                    return None
-            found.append(entries)
-            left -= len(entries)
-        return found
-
-    def row_keys(self, access: AccessPath, entries: list[list[tuple[bytes, bytes]]]) -> set[bytes]:
-        """The row keys that the result of few_entries() leads to."""
-        skipped = len(self.table.layout.keys.prefix)
-        return {
-            key[skipped:] if part.index is None else part.index.row_key(key, value)
-            for part, own in zip(access.parts or [access], entries, strict=True)
-            for key, value in own
-        }
+        entries = access.few_entries(self.core, FEW_MATCHES)
+        return None if entries is None else access.row_keys(self.table.layout, entries)
 
     def read_ranked(
         self, ranking: Iterable[tuple[float, bytes]], filter_: Filter, among: Container[bytes] | None
@@ -363,15 +333,10 @@ class Documents:
 class RowDocuments(Documents):
     """Any table."""
 
-    def __init__(self, rows: RowTransaction, engine: QueryEngine, table: DocumentTable) -> None:
+    def __init__(self, store: RowStore, engine: QueryEngine, table: DocumentTable) -> None:
         super().__init__(engine, table)
-        self.rows, self.core = rows, rows.transaction.core
-        self._statement = RowStatement(rows)
-        self._writer: TableWriter | None = None
+        self.store, self.log, self.core = store, store.log, store.rows.transaction.core
         self._written: list[Document] = []  # since the last finish()
-        self._last_row: Row | None = None  # that insert() or replace() has stored
-        self._mark = 0  # of the transaction before the writer's first change
-        self.log = None if table.table.cap is None else CappedLog(rows, table.table)
         self._filters: tuple[Filter, Filter] | None = None  # the last one, as given and as converted
 
     def _converted(self, filter_: Filter) -> Filter:
@@ -381,19 +346,11 @@ class RowDocuments(Documents):
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Hint = None) -> AccessPath:
         self._keep_time(filter_)
-        return choose(
-            self.rows.transaction.core,
-            self.table,
-            self._converted(filter_),
-            sort,
-            limit,
-            hint,
-            self.engine.statistics.of(self.table.table),
-        )
+        return choose(self, self._converted(filter_), sort, limit, hint)
 
     def read_single(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None) -> Iterator[Match]:
         test, encoded = self._converted(filter_).matcher.find, self.table.encoded
-        for row_key, row in self._rows(access):
+        for row_key, row in self.store.read(access):
             self.examined_count += 1
             if self.check is not None and (filter_.calls_python or self.examined_count % MOST_BATCH == 0):
                 self.check()
@@ -405,50 +362,13 @@ class RowDocuments(Documents):
     def whole(self, row_key: bytes, data: bytes) -> Document:
         return values.decode(data)
 
-    def _rows(self, access: AccessPath) -> Iterator[tuple[bytes, Row]]:
-        layout, rows, index = self.table.layout, self.rows.unguarded, access.index
-        is_scan = index is None and access.ranges == [layout.range()]
-        if self.log is not None and is_scan and (access.is_natural or not access.is_sorted):
-            for row_key in self.log.row_keys(access.after, reverse=access.is_reverse):
-                if (row := rows.get(layout, row_key)) is not None:
-                    yield row_key, row
-            return
-        ranges = reversed(access.ranges) if access.is_reverse else access.ranges
-        seen: set[bytes] = set()
-        for start, stop in ranges:
-            if index is None:
-                yield from rows.scan(layout, start, stop, reverse=access.is_reverse)
-                continue
-            for entry, value in rows.space.scan(start, stop, access.is_reverse):
-                row_key = index.row_key(entry, value)
-                if access.may_repeat:
-                    if row_key in seen:
-                        continue
-                    seen.add(row_key)
-                row = rows.get(layout, row_key)
-                if row is not None:
-                    yield row_key, row
-
     # ---- writing
-
-    @property
-    def writer(self) -> TableWriter:
-        if self._writer is None:
-            self._writer = self._statement.writer(self.table.table.id, keeps_log=True)
-            self._writer.validates = False  # insert() and replace() validate, if asked to
-            self._mark = self.mark()
-        return self._writer
 
     def insert(self, document: Mapping[str, object], *, validates: bool = True) -> object:
         added: Document = {ID: document[ID], **document} if ID in document else self.table.with_id(document)
         self.validate(added, validates)
         with translated(self.table, added):
-            row = self._last_row = self.writer.insert(self.table.row(added, None))
-        if row is None:
-            raise RowNotWanted(table=self.table.table.name)
-        if self.log is not None:
-            with translated(self.table):
-                self.log.append(self.writer.last_key, bson_size(added))
+            row = self.store.insert(self.table.row(added, None), 0 if self.log is None else bson_size(added))
         self.changed_count += 1
         return self.table.identity(added, row)
 
@@ -458,63 +378,45 @@ class RowDocuments(Documents):
             return False
         self.validate(document, validates, match.document)
         with translated(self.table, document):
-            require_unchanged(self.writer, match.row_key, self._mark)
-            self._last_row = self.writer.update(match.row_key, row, self.table.row(document, row))
-        if self._last_row is None:
-            return False  # a trigger has kept the old row
-        if self.log is not None:
-            self.log.resize(match.row_key, bson_size(document))
+            new = self.table.row(document, row)
+            if not self.store.update(match.row_key, row, new, 0 if self.log is None else bson_size(document)):
+                return False
         self._written = [document, *self._written[:1]]
         self.changed_count += 1
         return True
 
     def as_stored(self, document: Document) -> Document:
-        if self._last_row is None or self.table.table.is_flexible:
+        if self.store.last is None or self.table.table.is_flexible:
             return document
-        return values.decode(self.table.encoded(self.writer.last_key, self._last_row))
+        return values.decode(self.table.encoded(*self.store.last))
 
     def remove(self, match: Match) -> bool:
         row = self._row(match)
         if row is not None:
             with translated(self.table):
-                if not self.writer.delete(match.row_key):
+                if not self.store.delete(match.row_key):
                     return False
-            if self.log is not None:
-                self.log.remove(match.row_key)
             self.changed_count += 1
         return True
 
     def fit_to_cap(self, *, is_logged: bool) -> None:
-        """Removes the documents that a new cap has no room for. Without `is_logged` the collection had none so far,
-        and its documents count as inserted in the order of their _id."""
-        assert self.log is not None
         with translated(self.table):
-            if is_logged:
-                self.log.trim()
-                return
-            self.log.exclude_writers()
-            for row_key, row in self.rows.scan(self.table.layout):
-                self.log.append(row_key, bson_size(values.decode(self.table.encoded(row_key, row))))
+            self.store.fit_to_cap(self.table.size_of, is_logged=is_logged)
 
     def _row(self, match: Match) -> Row | None:
         """The current row of a match; None: it was removed meanwhile."""
-        return self.rows.get(self.table.layout, match.row_key) if match.row is None else match.row
+        return self.store.rows.get(self.table.layout, match.row_key) if match.row is None else match.row
 
     def finish(self) -> None:
         with translated(self.table, self._written[0] if len(self._written) == 1 else None):
-            self._finish_statement()
+            self.store.finish()
         self._written.clear()
-        self._statement, self._writer = RowStatement(self.rows), None  # one changes each row only once
-
-    def _finish_statement(self) -> None:
-        self._statement.finish()
 
     def mark(self) -> int:
-        return self.rows.transaction.core.mark()
+        return self.core.mark()
 
     def rollback_to(self, mark: int) -> None:
-        self.rows.unguarded.undo(mark)
-        self._statement, self._writer = RowStatement(self.rows), None
+        self.store.rollback_to(mark)
 
 
 class PlainDocuments(Documents):
@@ -537,7 +439,7 @@ class PlainDocuments(Documents):
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Hint = None) -> AccessPath:
         self._keep_time(filter_)
-        return choose(self.core, self.table, filter_, sort, limit, hint, self.engine.statistics.of(self.table.table))
+        return choose(self, filter_, sort, limit, hint)
 
     def scan(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None = None) -> DocumentScan:
         """The scan of an access path without parts; `wanted`: as for read()."""
@@ -662,17 +564,22 @@ class PlainDocuments(Documents):
         return True
 
 
-@contextmanager
-def translated(table: DocumentTable, document: Document | None = None) -> Iterator[None]:
-    """Turns errors of constraints into PyMongo's."""
-    try:
-        yield
-    except UniqueViolation as error:
-        raise _duplicate(table, error, document or {}) from error
-    except IntegrityViolation as error:
-        if error.constraint == SHARD_KEY:
-            raise ShardKeyNotFound(str(error)) from error
-        raise ConstraintFailure(str(error)) from error
+class translated:  # noqa: N801 - named as in contextlib; a class costs a third of a generator
+    """Turns errors of constraints into PyMongo's, inside a `with` block."""
+
+    __slots__ = ("_document", "_table")
+
+    def __init__(self, table: DocumentTable, document: Document | None = None) -> None:
+        self._table, self._document = table, document
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, _class: object, error: BaseException | None, _traceback: object) -> None:
+        if isinstance(error, UniqueViolation):
+            raise _duplicate(self._table, error, self._document or {}) from error
+        if isinstance(error, IntegrityViolation):
+            raise (ShardKeyNotFound if error.constraint == SHARD_KEY else ConstraintFailure)(str(error)) from error
 
 
 def _duplicate(table: DocumentTable, error: UniqueViolation, document: Document) -> DuplicateKey:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments, RowDocuments
 from phantomdb.frontends.document.storage.tables import document_table
+from phantomdb.plugin import RowStore
 
 if TYPE_CHECKING:
     from phantomdb.plugin import RowTransaction, Session, Table
-    from phantomdb.query.enforcement.rows import GuardedRows
 
 
 def documents_of(session: Session, rows: RowTransaction, table: Table) -> Documents:
@@ -21,7 +21,7 @@ def documents_of(session: Session, rows: RowTransaction, table: Table) -> Docume
         return _guarded(session, rows, table)
     documents = document_table(session.engine, table)
     if documents.plain is None or not session.engine.shortcuts.are_on:
-        return RowDocuments(rows.unguarded, session.engine, documents)
+        return RowDocuments(RowStore(rows.unguarded, documents.layout), session.engine, documents)
     return PlainDocuments(rows.transaction.core, session.engine, documents, rows)
 
 
@@ -29,10 +29,11 @@ def documents_to_change(session: Session, rows: RowTransaction, table: Table) ->
     rights = session.identity.limited_rights(rows.catalog)
     if rights is not None and (isinstance(rights.role, str) or not rights.sees_all(table)):
         return _guarded(session, rows, table)
-    return RowDocuments(rows.unguarded, session.engine, document_table(session.engine, table))
+    documents = document_table(session.engine, table)
+    return RowDocuments(RowStore(rows.unguarded, documents.layout), session.engine, documents)
 
 
 def _guarded(session: Session, rows: RowTransaction, table: Table) -> RowDocuments:
     from phantomdb.frontends.document.storage.guarded import GuardedDocuments
 
-    return GuardedDocuments(session, cast("GuardedRows", session.guard(rows)), document_table(session.engine, table))
+    return GuardedDocuments(session, rows, document_table(session.engine, table))

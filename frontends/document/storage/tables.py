@@ -29,11 +29,11 @@ from phantomdb.frontends.document.column_order import TypedText, has_own_order
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
 from phantomdb.frontends.document.filters.columns import ColumnOperands
 from phantomdb.frontends.document.filters.compiler import Filter, Tree, compile_filter
-from phantomdb.frontends.document.filters.conjuncts import Conjunct
 from phantomdb.frontends.document.filters.validators import Validator
 from phantomdb.frontends.document.indexes.labels import label_of
 from phantomdb.frontends.document.indexes.names import ID_INDEX, shown_name
 from phantomdb.frontends.document.indexes.partial import has_all
+from phantomdb.frontends.document.storage.sizes import bson_size
 from phantomdb.frontends.document.values import MISSING, Document
 from phantomdb.plugin import (
     ANY,
@@ -43,6 +43,7 @@ from phantomdb.plugin import (
     JSON,
     JSON_NULL,
     Bounded,
+    Conjunct,
     DatatypeMismatch,
     Index,
     IndexState,
@@ -66,7 +67,7 @@ from phantomdb.query.tables.collections import is_exact_in_keys, with_old_times
 from phantomdb.query.tables.layout import TableLayout
 from phantomdb.query.values.outputs import document_rows
 
-CACHED_SHAPES = 200  # of filters, with the access paths that access.py has chosen for them
+CACHED_SHAPES = 200  # of filters, with the access paths that were chosen for them
 DECIMAL_DIGITS = 34  # of a Decimal128
 ID = FLEXIBLE_KEY
 
@@ -117,7 +118,7 @@ class DocumentTable:
             typed = self.operands.filter(source)
             return filter_ if typed is source else compile_filter(typed, filter_.variables, allows_text=True)
 
-    # ---- indexes, for access.py
+    # ---- indexes, for cheapest_path()
 
     def field_column(self, path: str) -> FieldColumn | None:
         """The column of a path; None: no index can have it."""
@@ -140,9 +141,9 @@ class DocumentTable:
             return label.name
         return shown_name(self.table, index.name, self.index_keys(index))
 
-    def covers(self, index: Index, filter_: Filter) -> bool:
+    def covers(self, index: Index, conjuncts: Sequence[Conjunct]) -> bool:
         """Whether the index has all matching documents."""
-        return index.is_ordered and has_all(index, [path for path, _ in self.index_keys(index)], filter_.conjuncts)
+        return index.is_ordered and has_all(index, [path for path, _ in self.index_keys(index)], conjuncts)
 
     def collated_indexes(self, locale: str) -> Iterator[tuple[Index, DocumentTable]]:
         """Each usable index with this collation, and a view of the table that has it as its only index, a plain one.
@@ -224,6 +225,10 @@ class DocumentTable:
         """The document of a row, as core stores documents."""
         raise NotImplementedError
 
+    def size_of(self, row_key: bytes, row: Row) -> int:
+        """The bytes of the document of a row as BSON."""
+        return bson_size(values.decode(self.encoded(row_key, row)))
+
     def row(self, document: Document, old: Row | None) -> Sequence[Any]:
         """The values of a new row, or of one that replaces `old`."""
         raise NotImplementedError
@@ -244,9 +249,9 @@ class DocumentTable:
 class CollectionTable(DocumentTable):
     """A flexible table."""
 
-    def covers(self, index: Index, filter_: Filter) -> bool:
+    def covers(self, index: Index, conjuncts: Sequence[Conjunct]) -> bool:
         # in an index from SQL an array may be one value, so that its elements cannot be found
-        return index.is_primary or (index.is_multi_key and super().covers(index, filter_))
+        return index.is_primary or (index.is_multi_key and super().covers(index, conjuncts))
 
     def alive(self, now: datetime.datetime) -> Tree | None:
         expiry = self.layout.expiry

@@ -9,8 +9,8 @@ import pytest
 
 import phantomdb
 from phantomdb.errors import InsufficientPrivilege
-from phantomdb.frontends.document.storage import measures
 from phantomdb.query.catalog.keys import id_range
+from phantomdb.query.collections import sizes as stored_sizes
 from tests.support.documents.answers import code_of
 
 ITEMS = [{"_id": n, "k": n % 7, "text": "x" * (n % 10), "tags": [1, 2]} for n in range(50)]
@@ -86,7 +86,7 @@ def test_a_large_collection_is_counted_and_sampled(db: phantomdb.Database, monke
     db.collection("item").insert_many([{"_id": n, "text": "x" * (n % 97)} for n in range(12_000)])
     db.collection("item").create_index("text")
     exact = db.documents.command("collStats", "item")
-    monkeypatch.setattr(measures, "MEASURED_ROWS", 100)
+    monkeypatch.setattr(stored_sizes, "MEASURED_ROWS", 100)
     db.collection("item").delete_one({})
     sampled = db.documents.command("collStats", "item")
     assert sampled["count"] == 11_999
