@@ -89,6 +89,7 @@ from phantomdb.query.functions.registry import resolve as resolve_function
 from phantomdb.query.functions.registry import scalar as scalar_function
 from phantomdb.query.functions.text.quoting import quote_ident
 from phantomdb.query.indexes.conditions import Condition
+from phantomdb.query.indexes.documents import predicate_of
 from phantomdb.query.indexes.inverted import Query as TermQuery
 from phantomdb.query.indexes.inverted import TermClass
 from phantomdb.query.indexes.keys import OrderedKeys
@@ -353,6 +354,7 @@ __all__ = [  # noqa: RUF022
     # Collections
     "encode_document",
     "decode_document",
+    "predicate_of",
     "Conjunct",
     "StoredSizes",
     "GuardedStore",

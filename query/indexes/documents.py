@@ -7,12 +7,14 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import DecodeError, Struct, json
 
+from phantomdb.core._ext.codec import encode
 from phantomdb.query._ext.rows.documents import DocumentIndex, Matcher
 from phantomdb.query.catalog.objects import Index, StoredExpression, Table
 from phantomdb.query.errors import FeatureNotSupported, InvalidParameterValue
-from phantomdb.query.functions.documents.matching import tree_of
+from phantomdb.query.functions.documents.matching import NAME, tree_of
 from phantomdb.query.functions.properties import Operation
 from phantomdb.query.plans import plan
+from phantomdb.query.values import ANY, BOOL, BYTES, JSON
 
 if TYPE_CHECKING:
     from phantomdb.query.indexes.layout import IndexLayout
@@ -70,6 +72,14 @@ def document_index(layout: IndexLayout, table: Table) -> DocumentIndex | None:
         predicate,
         index.is_multi_key,
     )
+
+
+def predicate_of(table: Table, tree: object, text: str) -> StoredExpression:
+    """The predicate of a collection's partial index, from a filter in the form that a Matcher takes. `text` is shown to
+    users. Raises TypeError if the filter calls Python."""
+    identity, fields = table.columns
+    columns = plan.Column(ANY, identity.id, identity.name), plan.Column(JSON, fields.id, fields.name)
+    return StoredExpression(text, plan.Call(BOOL, NAME, (*columns, plan.Literal(BYTES, encode(tree)))))
 
 
 def tree_in(predicate: StoredExpression) -> Any:

@@ -6,10 +6,12 @@ An operator that would change nothing is left out, so a caller passes on what a 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
 
+from phantomdb.query._ext.values import EXACT, LONG, NUMBER
 from phantomdb.query.plans import plan
 from phantomdb.query.plans.rewrite import outputs
-from phantomdb.query.values import BIGINT, BOOL, Type, array, row
+from phantomdb.query.values import BIGINT, BOOL, DOUBLE, Type, array, row
 
 Rows = tuple[plan.Node, tuple[plan.Column, ...]]  # a node, and those of its outputs that count
 
@@ -29,6 +31,30 @@ class NodeBuilder:
         first, self._last_column = self._last_column + 1, self._last_column + len(types)
         return list(map(plan.Column, types, range(first, first + len(types)), names))
 
+    @cached_property
+    def _sizes(self) -> dict[int, tuple[plan.Expression, int]]:
+        """By id, with the expression itself, which keeps the id taken."""
+        return {}
+
+    def size(self, expression: plan.Expression | None) -> int:
+        """The number of terms when written out. Several places may share a part as one object, which counts each
+        time."""
+        if expression is None:
+            return 0
+        cached = self._sizes.get(id(expression))
+        if cached is None:
+            match expression:
+                case plan.Call(arguments=parts):
+                    pass
+                case plan.Cast(argument=part):
+                    parts = (part,)
+                case plan.Case(branches=branches, default=default):
+                    parts = *(part for branch in branches for part in branch), default
+                case _:
+                    parts = ()
+            cached = self._sizes[id(expression)] = expression, 1 + sum(map(self.size, parts))
+        return cached[1]
+
     @staticmethod
     def row_type(columns: Sequence[plan.Column]) -> Type:
         """The type of a row of these columns as one value."""
@@ -43,6 +69,13 @@ class NodeBuilder:
         return plan.Call(BOOL, "and", tuple(present))
 
     @staticmethod
+    def all_of(*conditions: plan.Expression) -> plan.Expression:
+        """The AND of the conditions; true if there are none."""
+        if len(conditions) < 2:
+            return conditions[0] if conditions else plan.TRUE
+        return plan.Call(BOOL, "and", conditions)
+
+    @staticmethod
     def either(*conditions: plan.Expression) -> plan.Expression:
         """The OR of the conditions; false if there are none."""
         if len(conditions) < 2:
@@ -52,6 +85,23 @@ class NodeBuilder:
     @staticmethod
     def negate(condition: plan.Expression) -> plan.Call:
         return plan.Call(BOOL, "not", (condition,))
+
+    # ---------------------------------------------------------------- fields of documents
+
+    @staticmethod
+    def exact_field(document: plan.Expression, path: tuple[str, ...], type_: Type) -> plan.Expression:
+        """The field at a path. Reading a value of any other kind, even an equal number, raises FieldMismatch."""
+        return plan.Field(type_, document, path, EXACT)
+
+    @staticmethod
+    def integer_field(document: plan.Expression, path: tuple[str, ...]) -> tuple[plan.Expression, plan.Expression]:
+        """A field of integers of either stored width: its value, and whether it is stored as a long."""
+        return plan.Field(BIGINT, document, path, LONG), plan.Field(BOOL, document, path, LONG)
+
+    @staticmethod
+    def number_field(document: plan.Expression, path: tuple[str, ...]) -> tuple[plan.Expression, plan.Expression]:
+        """A field of integers and doubles: its value as a double, and whether it is an integer."""
+        return plan.Field(DOUBLE, document, path, NUMBER), plan.Field(BOOL, document, path, NUMBER)
 
     # ---------------------------------------------------------------- sources
 

@@ -25,19 +25,12 @@ from phantomdb.frontends.document.indexes.partial import SPARSE, filter_of
 from phantomdb.frontends.document.storage.tables import DocumentTable, is_of_id
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin import (
-    ANY,
-    BOOL,
-    BYTES,
     FLEXIBLE_KEY,
-    JSON,
     IndexColumn,
     IndexDefinition,
-    StoredExpression,
     Table,
-    encode_document,
-    plan,
+    predicate_of,
 )
-from phantomdb.query.functions.documents.matching import NAME as MATCH_FUNCTION
 
 _OPTIONS = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds", "collation", "hidden"}
 _IDENTITY = ("unique", "sparse", "partialFilterExpression", "collation")  # of indexes over the same keys
@@ -53,8 +46,7 @@ def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefini
             raise CommandNotSupported(f"create_index: the option {option} is not supported")
     if text_indexes.is_text(document):
         new, (tree, text) = text_indexes.definition(table, document), _predicate({**document, "sparse": False}, [])
-        predicate = None if tree is None else _condition(table, tree, text)
-        return replace(new, predicate=predicate, is_hidden=bool(document.get("hidden")))
+        return _partial(replace(new, is_hidden=bool(document.get("hidden"))), table, tree, text)
     columns = []
     for path, direction in keys:
         if direction not in (1, -1) or isinstance(direction, bool):
@@ -84,17 +76,17 @@ def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefini
         locale = ""  # dates need no collation, so the collection's is not inherited
     if locale and (ttl_s is not None or not table.table.is_flexible):
         raise CommandNotSupported("create_index: an index of a SQL table, or with expireAfterSeconds, has no collation")
-    return IndexDefinition(
+    new = IndexDefinition(
         tuple(columns),
         stored_name(table.table.name, name, keys),
         is_unique=bool(document.get("unique")),
         nulls_distinct=not table.table.is_flexible,
-        predicate=None if tree is None else _condition(table, tree, text),
         is_multi_key=table.table.is_flexible,
         ttl_s=ttl_s,
         collation=locale,
         is_hidden=bool(document.get("hidden")),
     )
+    return _partial(new, table, tree, text)
 
 
 def id_definition(table: Table, locale: str) -> IndexDefinition:
@@ -137,26 +129,13 @@ def _predicate(document: Mapping[str, object], paths: list[str]) -> tuple[Tree |
     return compile_filter(partial).tree, dumps(partial, json_options=RELAXED_JSON_OPTIONS)
 
 
-def _condition(table: DocumentTable, tree: Tree, text: str) -> StoredExpression:
-    identity, fields = table.table.columns
+def _partial(new: IndexDefinition, table: DocumentTable, tree: Tree | None, text: str) -> IndexDefinition:
     try:
-        encoded = encode_document(tree)
+        return new if tree is None else replace(new, predicate=predicate_of(table.table, tree, text))
     except TypeError:
         raise CannotCreateIndex(
             "partialFilterExpression compares values only: no $regex, $expr or $jsonSchema"
         ) from None
-    return StoredExpression(
-        text,
-        plan.Call(
-            BOOL,
-            MATCH_FUNCTION,
-            (
-                plan.Column(ANY, identity.id, identity.name),
-                plan.Column(JSON, fields.id, fields.name),
-                plan.Literal(BYTES, encoded),
-            ),
-        ),
-    )
 
 
 def existing(table: DocumentTable, document: Mapping[str, Any]) -> str | None:

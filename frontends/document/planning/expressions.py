@@ -24,7 +24,7 @@ from phantomdb.frontends.document.planning.values import (
     constant,
     value_at,
 )
-from phantomdb.plugin import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ, plan
+from phantomdb.plugin import BIGINT, DOUBLE, INT, TEXT, TIMESTAMPTZ, Builder, plan
 
 Compile = Callable[["Expressions", object], Value]
 OPERATORS: dict[str, Compile] = {}
@@ -47,7 +47,7 @@ class Expressions:
 
     def __call__(self, expression: object) -> Value:
         value = self._compiled(expression)
-        if sum(map(self.semantics.size, (value.expression, value.is_int, value.is_long))) > MOST_TERMS:
+        if sum(map(self.semantics.builder.size, (value.expression, value.is_int, value.is_long))) > MOST_TERMS:
             raise NotPlanned
         return value
 
@@ -97,7 +97,7 @@ def _absence(values: Sequence[Value]) -> Absence | None:
 
 def _any_long(values: Sequence[Value]) -> plan.Expression | None:
     tests = tuple(value.is_long for value in values if value.is_long is not None)
-    return plan.Call(BOOL, "or", tests) if len(tests) > 1 else next(iter(tests), None)
+    return Builder.either(*tests) if tests else None
 
 
 def _chain(name: str, least: int = 1, most: int = 100) -> Compile:
@@ -115,7 +115,7 @@ def _combined(semantics: ValueSemantics, name: str, a: Value, b: Value) -> Value
     ints = [plan.TRUE if value.type == BIGINT else value.is_int for value in (a, b)]
     if result.type == BIGINT or None in ints:  # a double makes it a double
         return result
-    return semantics.exact(replace(result, is_int=plan.Call(BOOL, "and", tuple(test for test in ints if test))))
+    return semantics.exact(replace(result, is_int=Builder.all_of(*[test for test in ints if test])))
 
 
 _operator("$add")(_chain("+"))
@@ -179,7 +179,7 @@ for _name, _symbol in {"$eq": "=", "$ne": "<>", "$lt": "<", "$lte": "<=", "$gt":
 def _logic(name: str) -> Compile:
     def compile_(expressions: Expressions, argument: object) -> Value:
         parts = [expressions.semantics.truth(value) for value in expressions.several(argument, 1)]
-        return Value(parts[0] if len(parts) == 1 else plan.Call(parts[0].type, name, tuple(parts)), None)
+        return Value(Builder.all_of(*parts) if name == "and" else Builder.either(*parts), None)
 
     return compile_
 
@@ -191,7 +191,7 @@ _operator("$or")(_logic("or"))
 @_operator("$not")
 def _not(expressions: Expressions, argument: object) -> Value:
     (value,) = expressions.several(argument, 1, 1)
-    return Value(ValueSemantics.negated(expressions.semantics.truth(value)), None)
+    return Value(Builder.negate(expressions.semantics.truth(value)), None)
 
 
 @_operator("$cond")
@@ -202,7 +202,7 @@ def _cond(expressions: Expressions, argument: object) -> Value:
         argument = [argument["if"], argument["then"], argument["else"]]
     test, *branches = expressions.several(argument, 3, 3)
     then, otherwise = expressions.alike(branches)
-    return _chosen(expressions.semantics.truth(test), then, otherwise)
+    return _chosen(expressions.semantics.builder, expressions.semantics.truth(test), then, otherwise)
 
 
 @_operator("$ifNull")
@@ -213,21 +213,21 @@ def _if_null(expressions: Expressions, argument: object) -> Value:
             result = value
         else:
             is_there = expressions.semantics.call("is not null", value.expression)
-            result = _chosen(is_there, replace(value, absence=None), result)
+            result = _chosen(expressions.semantics.builder, is_there, replace(value, absence=None), result)
     return result
 
 
-def _chosen(test: plan.Expression, then: Value, otherwise: Value) -> Value:
+def _chosen(builder: Builder, test: plan.Expression, then: Value, otherwise: Value) -> Value:
     """A CASE over two values of one type."""
     absences = {then.absence, otherwise.absence} - {None}
 
     def flag(first: plan.Expression | None, second: plan.Expression | None) -> plan.Expression | None:
         if first is None and second is None:
             return None
-        return plan.Case(BOOL, ((test, first or plan.FALSE),), second or plan.FALSE)
+        return builder.case([(test, first or plan.FALSE)], second or plan.FALSE)
 
     return Value(
-        plan.Case(then.type, ((test, then.expression),), otherwise.expression),
+        builder.case([(test, then.expression)], otherwise.expression),
         absences.pop() if len(absences) == 1 else Absence.EITHER if absences else None,
         flag(then.is_int, otherwise.is_int),
         flag(then.is_long, otherwise.is_long),

@@ -137,10 +137,10 @@ def compile_plan(
 
 def _query(stages: Stages, rows: StageRows) -> tuple[plan.Query, Callable[[Sequence[Any]], Document] | None]:
     if rows.origin is None:
-        return plan.Query(rows.ordered(), ("key",), (stages.row_key,)), None
+        return plan.Query(rows.ordered(stages.builder), ("key",), (stages.row_key,)), None
     items: list[plan.Item] = []
     read = _reader(stages, rows.origin, items)
-    ordered = rows.ordered()
+    ordered = rows.ordered(stages.builder)
     columns = tuple(item.column for item in items)
     return plan.Query(stages.builder.project(ordered, items), tuple(column.name for column in columns), columns), read
 

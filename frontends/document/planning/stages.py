@@ -41,7 +41,6 @@ from phantomdb.frontends.document.planning.values import (
 from phantomdb.frontends.document.sorting import direction
 from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.plugin import BIGINT, BOOL, BYTES, DOUBLE, Builder, QueryError, array, plan
-from phantomdb.query._ext.values import EXACT
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.stages.base import Pipeline
@@ -66,21 +65,21 @@ class StageRows(Struct, frozen=True):
     offset: int = 0
     count: int | None = None
 
-    def ordered(self) -> plan.Node:
+    def ordered(self, builder: Builder) -> plan.Node:
         """The node with its order and limits."""
         node = self.node
         if self.order:
-            node = plan.Sort(node, (*self.order, *(self.ties or ())))
+            node = builder.sort(node, (*self.order, *(self.ties or ())))
         if self.count is not None or self.offset:
             count = None if self.count is None else plan.Literal(BIGINT, self.count)
             node = Builder.limit(node, count, plan.Literal(BIGINT, self.offset))
         return node
 
-    def apply_limits(self) -> StageRows:
+    def apply_limits(self, builder: Builder) -> StageRows:
         """Applies the pending skip and limit, so that a further stage can follow."""
         if self.count is None and not self.offset:
             return self
-        return replace(self, node=self.ordered(), offset=0, count=None)
+        return replace(self, node=self.ordered(builder), offset=0, count=None)
 
 
 class Stages:
@@ -127,7 +126,7 @@ class Stages:
             return replace(rows, document=_CHANGES[name](self, rows, argument), kept=(*rows.kept, stage))
         if name not in _STAGES:
             raise NotPlanned
-        return _STAGES[name](self, rows.apply_limits(), argument)
+        return _STAGES[name](self, rows.apply_limits(self.builder), argument)
 
     def expressions(self, rows: StageRows) -> Expressions:
         return Expressions(self.semantics, rows.document)
@@ -146,7 +145,7 @@ class Stages:
             elif name == "$or":
                 parts = [self.filter(rows, part) for part in value]
                 if None not in parts:
-                    conditions.append(self.any_of([part for part in parts if part is not None]))
+                    conditions.append(Builder.either(*[part for part in parts if part is not None]))
             elif name == "$expr":
                 conditions.append(self.semantics.truth(self.expressions(rows)(value)))
             elif name[:1] == "$":
@@ -159,16 +158,12 @@ class Stages:
                 conditions += [self.test(field, operator, wanted) for operator, wanted in tests.items()]
         return self.builder.both(*conditions)
 
-    @staticmethod
-    def any_of(tests: Sequence[plan.Expression]) -> plan.Expression:
-        return tests[0] if len(tests) == 1 else plan.Call(BOOL, "or", tuple(tests))
-
     def test(self, value: Value, operator: str, wanted: object) -> plan.Expression:
         """A condition that is true where the filter matches, else false or NULL."""
         if operator in ("$ne", "$nin"):
             return self.semantics.call("is not true", self.test(value, "$eq" if operator == "$ne" else "$in", wanted))
         if operator == "$in" and isinstance(wanted, list | tuple) and 0 < len(wanted) <= MOST_VALUES:
-            return self.any_of([self.test(value, "$eq", item) for item in wanted])
+            return Builder.either(*[self.test(value, "$eq", item) for item in wanted])
         if operator not in _COMPARISONS:
             raise NotPlanned
         expression = value.expression
@@ -179,7 +174,7 @@ class Stages:
             raise NotPlanned
         test = self.semantics.test(_COMPARISONS[operator], expression, other.expression)
         if value.type == DOUBLE and operator in ("$gt", "$gte"):
-            test = plan.Call(BOOL, "and", (test, self.semantics.call("<>", expression, NAN)))
+            test = Builder.all_of(test, self.semantics.call("<>", expression, NAN))
         return test
 
     # ---------------------------------------------------------------- one document of another
@@ -269,7 +264,7 @@ class Stages:
         if inferred is None or inferred.type.element not in TYPES or any(name.isdigit() for name in stored.path[1:]):
             raise NotPlanned
         column = self.builder.column(inferred.type.element, stored.path[-1])
-        elements = plan.Field(array(inferred.type.element), stored.fields, stored.path, EXACT)
+        elements = Builder.exact_field(stored.fields, stored.path, array(inferred.type.element))
         return self.builder.unnest(left, elements, column), Value(column, Absence.NULL)
 
     # ---------------------------------------------------------------- $group, $count
@@ -434,7 +429,7 @@ class Aggregates:
             return Value(call("coalesce", plan.Cast(BIGINT, total, True), plan.Literal(BIGINT, 0)), None)
         is_int = call("is null", total)
         if argument.is_int is not None:
-            doubles = self.column("count", argument.expression, condition=ValueSemantics.negated(argument.is_int))
+            doubles = self.column("count", argument.expression, condition=Builder.negate(argument.is_int))
             is_int = call("=", doubles, plan.Literal(BIGINT, 0))
         result = Value(call("coalesce", total, plan.Literal(DOUBLE, 0.0)), None, is_int)
         return result if argument.is_int is None else self._semantics.exact(result)
@@ -456,13 +451,12 @@ class Aggregates:
             return Value(extreme)
         name = "min" if is_least else "max"
         ints = self.column(name, number, condition=argument.is_int)
-        is_double = plan.Call(BOOL, "and", (ValueSemantics.negated(argument.is_int), is_number))
+        is_double = Builder.all_of(Builder.negate(argument.is_int), is_number)
         doubles = self.column(name, number, condition=is_double)
         return Value(
             extreme,
             Absence.NULL,
-            plan.Case(
-                BOOL,
+            self._builder.case(
                 (
                     *([(has_nan, plan.FALSE)] if is_least else []),
                     (call("is null", ints), plan.FALSE),

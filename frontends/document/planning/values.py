@@ -24,11 +24,10 @@ from msgspec.structs import replace
 from phantomdb.frontends.document.datetimes import as_kind, last_of
 from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.frontends.document.values import ObjectId, is_long
-from phantomdb.plugin import BIGINT, BOOL, DOUBLE, TEXT, TIMESTAMP, TIMESTAMPTZ, Kind, Type, plan
-from phantomdb.query._ext.values import EXACT, LONG, NUMBER
+from phantomdb.plugin import BIGINT, BOOL, DOUBLE, TEXT, TIMESTAMP, TIMESTAMPTZ, Builder, Kind, Type, plan
 
 if TYPE_CHECKING:
-    from phantomdb.plugin import Builder, KnownFields, Table
+    from phantomdb.plugin import KnownFields, Table
 
 OBJECT_ID = Type(Kind.OBJECT_ID)
 TYPES = (BIGINT, DOUBLE, TEXT, BOOL, TIMESTAMPTZ, OBJECT_ID)
@@ -89,21 +88,21 @@ class StoredObject(Struct, frozen=True):
         inferred = self.inferred.find(*self.path)
         if inferred is None or inferred.type not in TYPES or any(name.isdigit() for name in self.path[1:]):
             raise NotPlanned
-        is_long = plan.Field(BOOL, self.fields, self.path, LONG) if inferred.type == BIGINT else None
-        if self.path == (ID,):  # one that is a long is among the fields, too
-            key = plan.Field(inferred.type, self.key, (), EXACT if is_long is None else LONG)
-            return Value(key, Absence.EITHER, None, is_long)
-        if self.path not in self.mixed.longs:
-            return Value(plan.Field(inferred.type, self.fields, self.path, EXACT), Absence.EITHER)
+        fields, path, is_whole = self.fields, self.path, inferred.type == BIGINT
+        if path == (ID,):
+            if not is_whole:
+                return Value(Builder.exact_field(self.key, (), inferred.type), Absence.EITHER)
+            is_long = Builder.integer_field(fields, path)[1]  # an _id that is a long is among the fields, too
+            return Value(Builder.integer_field(self.key, ())[0], Absence.EITHER, None, is_long)
+        if path not in self.mixed.longs:
+            return Value(Builder.exact_field(fields, path, inferred.type), Absence.EITHER)
         if inferred.type not in NUMBERS:
             raise NotPlanned
-        if is_long is not None and self.path not in self.mixed.doubles:
-            return Value(plan.Field(BIGINT, self.fields, self.path, LONG), Absence.EITHER, None, is_long)
-        return Value(
-            plan.Field(DOUBLE, self.fields, self.path, NUMBER),
-            Absence.EITHER,
-            plan.Field(BOOL, self.fields, self.path, NUMBER),
-        )
+        if is_whole and path not in self.mixed.doubles:
+            number, is_long = Builder.integer_field(fields, path)
+            return Value(number, Absence.EITHER, None, is_long)
+        number, is_int = Builder.number_field(fields, path)
+        return Value(number, Absence.EITHER, is_int)
 
 
 class LookupMatches(Struct, frozen=True):
@@ -177,7 +176,6 @@ class ValueSemantics:
 
     def __init__(self, builder: Builder) -> None:
         self.builder = builder
-        self._sizes: dict[int, tuple[plan.Expression, int]] = {}  # by id, with the expression itself
 
     def call(self, name: str, *arguments: plan.Expression) -> plan.Expression:
         return self.builder.call(name, list(arguments))
@@ -201,25 +199,6 @@ class ValueSemantics:
         if value.is_int is None:
             return value
         return replace(value, expression=self.call("exact int", value.expression, value.is_int))
-
-    def size(self, expression: plan.Expression | None) -> int:
-        """The number of terms when written out. Several places may share a part as one object, which counts each
-        time."""
-        if expression is None:
-            return 0
-        cached = self._sizes.get(id(expression))
-        if cached is None:
-            match expression:
-                case plan.Call(arguments=parts):
-                    pass
-                case plan.Cast(argument=part):
-                    parts = (part,)
-                case plan.Case(branches=branches, default=default):
-                    parts = *(part for branch in branches for part in branch), default
-                case _:
-                    parts = ()
-            cached = self._sizes[id(expression)] = expression, 1 + sum(map(self.size, parts))
-        return cached[1]
 
     def row(self, table: Table, columns: Sequence[plan.Column]) -> ObjectShape:
         """The documents of a SQL table, as in tables.py."""
@@ -286,8 +265,8 @@ class ValueSemantics:
             test = self.test(name, left, right)
         else:
             test = self._less(left, right) if name in ("<", ">=") else self._less(right, left)
-            test = self.negated(test) if name in ("<=", ">=") else test
-        return plan.Case(BOOL, tuple(nulls), test) if nulls else test
+            test = Builder.negate(test) if name in ("<=", ">=") else test
+        return self.builder.case(nulls, test) if nulls else test
 
     def test(self, name: str, left: plan.Expression, right: plan.Expression) -> plan.Expression:
         """SQL's comparison, except that a time in whole milliseconds stands for all of its millisecond."""
@@ -298,12 +277,12 @@ class ValueSemantics:
             last = plan.Literal(TIMESTAMPTZ, as_kind(last_of(right.value), Kind.TIMESTAMPTZ))
             if name not in ("=", "<>"):
                 return self.call(name, left, last) if name in (">", "<=") else exact
-            within = plan.Call(BOOL, "and", (self.call(">=", left, right), self.call("<=", left, last)))
-            return within if name == "=" else self.negated(within)
+            within = Builder.all_of(self.call(">=", left, right), self.call("<=", left, last))
+            return within if name == "=" else Builder.negate(within)
         clocks = [self.call("clock in utc", side) for side in (left, right)]
         cut = [self.call("date_trunc", plan.Literal(TEXT, "milliseconds"), clock) for clock in clocks]
-        is_whole = plan.Call(BOOL, "or", tuple([self.call("=", *pair) for pair in zip(clocks, cut, strict=True)]))
-        return plan.Case(BOOL, ((is_whole, self.call(name, *cut)),), exact)
+        is_whole = Builder.either(*[self.call("=", *pair) for pair in zip(clocks, cut, strict=True)])
+        return self.builder.case([(is_whole, self.call(name, *cut))], exact)
 
     def _less(self, left: plan.Expression, right: plan.Expression) -> plan.Expression:
         """Whether one number is less than another; neither is NULL."""
@@ -313,11 +292,7 @@ class ValueSemantics:
         if left.type == DOUBLE and not isinstance(left, plan.Literal):
             branches.append((self.call("=", left, NAN), plan.TRUE))
         test = self.call("<", left, right)
-        return plan.Case(BOOL, tuple(branches), test) if branches else test
-
-    @staticmethod
-    def negated(test: plan.Expression) -> plan.Expression:
-        return plan.Call(BOOL, "not", (test,))
+        return self.builder.case(branches, test) if branches else test
 
     def truth(self, value: Value) -> plan.Expression:
         """Whether a value counts as true, never NULL: all except false, null, missing and 0."""
