@@ -47,6 +47,7 @@ from phantomdb.query.collections.choice import cheapest_path
 from phantomdb.query.collections.guarded import GuardedStore
 from phantomdb.query.collections.paths import AccessPath, Conjunct, Ties
 from phantomdb.query.collections.rows import RowStore
+from phantomdb.query.collections.search import Phrases, TextIndex, document_search
 from phantomdb.query.collections.sizes import StoredSizes
 from phantomdb.query.context import ProgramFunctions
 from phantomdb.query.context import current as current_statement
@@ -354,6 +355,9 @@ __all__ = [  # noqa: RUF022
     # Collections
     "encode_document",
     "decode_document",
+    "Phrases",
+    "document_search",
+    "TextIndex",
     "predicate_of",
     "Conjunct",
     "StoredSizes",

@@ -69,9 +69,16 @@ from phantomdb.frontends.document.storage.opening import documents_of, documents
 from phantomdb.frontends.document.storage.tables import ID, default_locale, document_table
 from phantomdb.frontends.document.updates.compiler import compile_update
 from phantomdb.frontends.document.values import MISSING, Document, decode_value, long, stored
-from phantomdb.plugin import AccessPath, InsufficientPrivilege, PipelineView, StatementTimeout, Table, spooled
+from phantomdb.plugin import (
+    AccessPath,
+    InsufficientPrivilege,
+    PipelineView,
+    StatementTimeout,
+    Table,
+    document_search,
+    spooled,
+)
 from phantomdb.query._ext.rows.documents import Grouping
-from phantomdb.query.support.library_contents import require_library
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.arguments import Hint
@@ -226,8 +233,8 @@ class Aggregation:
         self._pipeline, self._has_source = pipeline, bool(pipeline) and "$documents" in pipeline[0]
         self._search = None
         if self._statistics is None and is_search(pipeline):
-            require_library("a pipeline that begins with a search")
-            from phantomdb.frontends.document.search.sources import SearchPipeline  # it loads the index methods
+            document_search("a pipeline that begins with a search")  # raises without the library
+            from phantomdb.frontends.document.search.sources import SearchPipeline  # few programs search
 
             self._search = SearchPipeline(self.name, pipeline, self._context)
             return

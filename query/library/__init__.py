@@ -63,6 +63,7 @@ SERVICES = {
     "elements of a vector": ("library.types.vectors.documents", "elements_of"),
     "indexing of jsonpath": ("library.indexes.inverted.json_paths", "needed_leaves"),
     "restemming": ("library.tables.restemming", "restem"),
+    "search of documents": ("library.indexes.collections", "SEARCH"),
     "stemmer version": ("library.text_search.configurations", "version"),
     "tsvector_update_trigger": ("library.tables.tsvector_updates", "TsvectorUpdate"),
 }

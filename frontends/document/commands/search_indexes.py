@@ -20,7 +20,6 @@ from phantomdb.frontends.document.search.arguments import members, one_or_more
 from phantomdb.frontends.document.search.indexes import described, labelled
 from phantomdb.frontends.document.storage.names import create, table_in
 from phantomdb.plugin import Definitions
-from phantomdb.query.support.library_contents import require_library
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document
@@ -96,8 +95,7 @@ def _named(table: Table, options: Mapping[str, object]) -> Document:
 
 
 def _add(session: Session, rows: RowTransaction, table: Table, index: Document, definition: object) -> Label:
-    require_library("a search index")
-    from phantomdb.frontends.document.search.definitions import definitions  # it loads the index methods
+    from phantomdb.frontends.document.search.definitions import definitions  # few programs search
 
     label, new = definitions(table, index["type"], index["name"], definition)
     for one in () if label in labelled(table) else new:

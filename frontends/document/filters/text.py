@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from phantomdb.frontends.document.errors import BadValue, ExpressionError, TypeMismatch, check_text
 from phantomdb.frontends.document.values import type_name
-from phantomdb.query.support.library_contents import require_library
+from phantomdb.plugin import document_search
 
 _OPTIONS = {"$search": "string", "$language": "string", "$caseSensitive": "bool", "$diacriticSensitive": "bool"}
 _PIECE = re.compile(r'(?:"[^"]*"|\S)+')  # a minus in front negates all of it
@@ -41,11 +41,9 @@ def text_query(argument: object) -> TextQuery:
         if type_name(value) != _OPTIONS[name]:
             raise TypeMismatch(f'"{name}" had the wrong type. Expected {_OPTIONS[name]}, found {type_name(value)}')
     language = argument.get("$language")
-    require_library("$text")
-    from phantomdb.query.library.indexes.text.analyzers import TEXT_LANGUAGES
-
-    if language is not None and language.lower() not in TEXT_LANGUAGES:
-        raise BadValue(f'unsupported language: "{language}"; there are {", ".join(TEXT_LANGUAGES)}')
+    languages = document_search("$text").languages
+    if language is not None and language.lower() not in languages:
+        raise BadValue(f'unsupported language: "{language}"; there are {", ".join(languages)}')
     check_text(argument["$search"])
     pieces = _PIECE.findall(argument["$search"])
     wanted = " ".join([piece for piece in pieces if piece[0] != "-"])
@@ -55,7 +53,7 @@ def text_query(argument: object) -> TextQuery:
         _PHRASE.findall(wanted),
         _PHRASE.sub(" ", denied),
         _PHRASE.findall(denied),
-        None if language is None else TEXT_LANGUAGES[language.lower()],
+        None if language is None else languages[language.lower()],
         argument.get("$caseSensitive", False),
         argument.get("$diacriticSensitive", False),
     )

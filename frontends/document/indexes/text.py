@@ -9,19 +9,17 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-import msgspec
-
 from phantomdb.frontends.document.collation import locale_of
 from phantomdb.frontends.document.errors import CannotCreateIndex, CommandNotSupported
 from phantomdb.frontends.document.indexes.labels import TEXT, Label, label_of
 from phantomdb.frontends.document.storage.tables import DocumentTable
 from phantomdb.frontends.document.values import Document, is_number, number_of
-from phantomdb.plugin import IndexDefinition
-from phantomdb.query.support.library_contents import require_library
+from phantomdb.plugin import IndexDefinition, document_search
 
 OPTIONS = ("weights", "default_language", "language_override", "textIndexVersion")
 WEIGHT_MAX = 99_999
 VERSION = 3
+WILDCARD = "$**"
 _TEXT_KEYS = {"_fts": TEXT, "_ftsx": 1}
 
 
@@ -31,7 +29,7 @@ def is_text(document: Mapping[str, Any]) -> bool:
 
 def listed(document: Mapping[str, Any]) -> Document:
     """The key and the OPTIONS of a text index as list_indexes() gives them. It takes that form, too."""
-    require_library("a text index")
+    languages = document_search("a text index").languages
     key: Document = {}
     weights: Document = {}
     for path, kind in document["key"].items():
@@ -45,17 +43,14 @@ def listed(document: Mapping[str, Any]) -> Document:
     if not isinstance(given := document.get("weights") or {}, Mapping) or not (weights := {**weights, **given}):
         raise CannotCreateIndex("the weights of a text index are an object that names fields")
     for path, weight in weights.items():
-        from phantomdb.query.library.indexes.text.documents import OTHER_PATHS
-
-        if path != OTHER_PATHS and any(step[:1] in ("", "$") for step in path.split(".")):
+        if path != WILDCARD and any(step[:1] in ("", "$") for step in path.split(".")):
             raise CannotCreateIndex(f"Index key contains an illegal field name: {path!r}")
         if not (is_number(weight) and 1 <= float(number_of(weight)) <= WEIGHT_MAX):
             raise CannotCreateIndex(f"the weight of {path!r} must be a number from 1 to {WEIGHT_MAX}")
     language, override = document.get("default_language", "english"), document.get("language_override", "language")
-    from phantomdb.query.library.indexes.text.analyzers import TEXT_LANGUAGES
 
-    if not isinstance(language, str) or language.lower() not in TEXT_LANGUAGES:
-        raise CannotCreateIndex(f"default_language is not valid; there are {', '.join(TEXT_LANGUAGES)}")
+    if not isinstance(language, str) or language.lower() not in languages:
+        raise CannotCreateIndex(f"default_language is not valid; there are {', '.join(languages)}")
     if not isinstance(override, str) or override[:1] in ("", "$") or "." in override:
         raise CannotCreateIndex("language_override must be the name of a field")
     if document.get("textIndexVersion", VERSION) != VERSION:
@@ -86,11 +81,10 @@ def definition(table: DocumentTable, document: Mapping[str, object]) -> IndexDef
     for path in keys:
         if shown["key"][path] not in (1, -1) or "$" in path or table.field_column(path) is None:
             raise CannotCreateIndex(f"beside texts, an index has only fields with 1 or -1, which {path!r} is not")
-    from phantomdb.query.library.indexes.text.analyzers import TEXT_LANGUAGES
-    from phantomdb.query.library.indexes.text.documents import TextField, TextMapping
 
-    name = f"mongodb.{TEXT_LANGUAGES[shown['default_language'].lower()]}"
-    fields = {path: TextField(name, name, weight) for path, weight in shown["weights"].items()}
-    mapping = TextMapping(TextField(name, name), fields, {}, shown["language_override"], keys)
+    library = document_search("a text index")
+    name = f"mongodb.{library.languages[shown['default_language'].lower()]}"
+    fields = {path: (name, name, weight) for path, weight in shown["weights"].items()}
+    mapping = library.mapping((name, name, 1), fields, {}, shown["language_override"], keys)
     label = Label(TEXT, str(document["name"]), json.dumps(shown))
-    return label.index_on(table.table, mapping=msgspec.json.encode(mapping).decode())
+    return label.index_on(table.table, mapping=mapping)

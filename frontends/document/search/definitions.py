@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import msgspec
 from bson.json_util import dumps
 
 from phantomdb.frontends.document.commands.arguments import flag, integer, one_of
@@ -11,12 +10,11 @@ from phantomdb.frontends.document.indexes.labels import SEARCH, VECTOR_SEARCH, L
 from phantomdb.frontends.document.search.arguments import members, object_of, one_or_more, text_of
 from phantomdb.frontends.document.search.indexes import DISTANCES
 from phantomdb.frontends.document.values import Document
-from phantomdb.plugin import IndexDefinition, Table
-from phantomdb.query.library._ext.search import MAX_DIMENSIONS
-from phantomdb.query.library.indexes.text.analyzers import LUCENE_ANALYZERS
-from phantomdb.query.library.indexes.text.documents import TextField, TextMapping
+from phantomdb.plugin import IndexDefinition, Table, document_search
 
-_STANDARD = TextField("lucene.standard", "lucene.standard")
+_Analysis = tuple[str, str, int]  # the analyzers of texts and of queries, and a weight
+_STANDARD = "lucene.standard", "lucene.standard", 1
+_FEATURE = "a search index"
 _ANALYZERS = ("analyzer", "searchAnalyzer")
 
 
@@ -39,6 +37,7 @@ def _type_of(field: object, *supported: str) -> str:
 def _of_vectors(definition: object) -> list[dict[str, str]]:
     """The options of an index for each vector field. A search may filter by any field, so the others need none."""
     by_path: dict[str, dict[str, str]] = {}
+    most = document_search(_FEATURE).dimensions_max
     for given in one_or_more(members("a vectorSearch index", definition, ["fields"])["fields"]):
         if _type_of(given, "vector", "filter") == "filter":
             text_of("path", members("a filter field", given, ("type", "path"))["path"])
@@ -50,7 +49,7 @@ def _of_vectors(definition: object) -> list[dict[str, str]]:
             raise BadValue(f"the vector field {path!r} is named twice, or is part of _id")
         by_path[path] = {
             "path": path,
-            "dimensions": str(integer("numDimensions", field["numDimensions"], 1, MAX_DIMENSIONS)),
+            "dimensions": str(integer("numDimensions", field["numDimensions"], 1, most)),
             "distance": DISTANCES[one_of("similarity", field["similarity"], DISTANCES)],
         }
     if not by_path:
@@ -60,28 +59,29 @@ def _of_vectors(definition: object) -> list[dict[str, str]]:
 
 def _of_texts(definition: object) -> dict[str, str]:
     options = members("an index of the type search", definition, ["mappings"], _ANALYZERS)
-    mapping = TextMapping(_text_field(options, _STANDARD), {}, {})
-    _add_object(mapping, "", members("mappings", options["mappings"], (), ("dynamic", "fields")))
-    if not (mapping.fields or any(mapping.dynamic.values())):
+    default, named, dynamic = _analysis(options, _STANDARD), dict[str, _Analysis](), dict[str, bool]()
+
+    def add_object(path: str, options: Document) -> None:
+        dynamic[path] = flag("dynamic", options.get("dynamic", False))
+        for name, fields in object_of("fields", options.get("fields", {})).items():
+            inner = f"{path}.{name}" if path else text_of("the name of a field", name)
+            for field in one_or_more(fields):
+                if _type_of(field, "string", "document") == "document":
+                    add_object(inner, members(inner, field, ["type"], ("dynamic", "fields")))
+                else:
+                    named[inner] = _analysis(members(inner, field, ["type"], _ANALYZERS), default)
+
+    add_object("", members("mappings", options["mappings"], (), ("dynamic", "fields")))
+    if not (named or any(dynamic.values())):
         raise BadValue("mappings must be dynamic, or have a field of the type string")
-    return {"mapping": msgspec.json.encode(mapping).decode()}
+    return {"mapping": document_search(_FEATURE).mapping(default, named, dynamic)}
 
 
-def _add_object(mapping: TextMapping, path: str, options: Document) -> None:
-    mapping.dynamic[path] = flag("dynamic", options.get("dynamic", False))
-    for name, fields in object_of("fields", options.get("fields", {})).items():
-        inner = f"{path}.{name}" if path else text_of("the name of a field", name)
-        for field in one_or_more(fields):
-            if _type_of(field, "string", "document") == "document":
-                _add_object(mapping, inner, members(inner, field, ["type"], ("dynamic", "fields")))
-            else:
-                mapping.fields[inner] = _text_field(members(inner, field, ["type"], _ANALYZERS), mapping.default)
-
-
-def _text_field(options: Document, default: TextField) -> TextField:
-    of_texts = options.get("analyzer", default.analyzer)
-    of_queries = options.get("searchAnalyzer", options.get("analyzer", default.search_analyzer))
+def _analysis(options: Document, default: _Analysis) -> _Analysis:
+    of_texts = options.get("analyzer", default[0])
+    of_queries = options.get("searchAnalyzer", options.get("analyzer", default[1]))
+    known = document_search(_FEATURE).analyzers
     for name in (of_texts, of_queries):
-        if name not in LUCENE_ANALYZERS:
-            raise CommandNotSupported(f"the analyzer {name} is not supported; there are {', '.join(LUCENE_ANALYZERS)}")
-    return TextField(str(of_texts), str(of_queries))
+        if name not in known:
+            raise CommandNotSupported(f"the analyzer {name} is not supported; there are {', '.join(known)}")
+    return str(of_texts), str(of_queries), 1

@@ -1,17 +1,12 @@
-"""$search with the operators text, phrase and compound.
-
-The index gives the documents that may match an operator, by the sum of BM25 over all its words. For plain words that
-sum is the score. Otherwise it is an upper bound: the score is computed from the document, which waits until no later
-one can be better. So a $limit reads few documents either way.
-"""
+"""$search with the operators text, phrase and compound."""
 
 from __future__ import annotations
 
-import heapq
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import closing
 from fnmatch import fnmatchcase
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.frontends.document.commands.arguments import integer, one_of
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text
@@ -19,21 +14,24 @@ from phantomdb.frontends.document.indexes.labels import SEARCH
 from phantomdb.frontends.document.scores import SEARCH_SCORE, scored
 from phantomdb.frontends.document.search.arguments import factor, members, one_or_more, text_of
 from phantomdb.frontends.document.search.indexes import search_index
-from phantomdb.query.library.indexes.text.paths import TextLists
-from phantomdb.query.library.indexes.text.queries import ScoredQuery
+from phantomdb.plugin import document_search
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.filters.compiler import Filter
-    from phantomdb.frontends.document.storage.documents import Documents, Match
+    from phantomdb.frontends.document.storage.documents import Documents
     from phantomdb.frontends.document.values import Document
-    from phantomdb.plugin import EntryReader
+    from phantomdb.plugin import TextIndex
 
 _OPERATORS = ("text", "phrase", "compound")
 _CLAUSES = ("must", "filter", "should", "mustNot")
-_ROUNDING = 1 + 1e-12  # a score adds its terms in another order than its bound does
+
+Q = TypeVar("Q")
 
 
-_Operator = Callable[[TextLists], ScoredQuery]
+class _Operator(Protocol):
+    """Makes its query for an index."""
+
+    def __call__(self, texts: TextIndex[Q], /) -> Q: ...
 
 
 class Search:
@@ -49,34 +47,14 @@ class Search:
         table = documents.table
         index = search_index(table.table, SEARCH, self._name)[0]
 
-        def lists_of(reader: EntryReader) -> TextLists:
-            layout, search = table.layout.index(index.id), documents.engine.placement.search
-            return TextLists(reader, layout, table.table, documents.has_policies, search)
-
-        with closing(
-            documents.entry_reader(index)
-        ) as reader:  # so the paths count as read, even if a cursor stays open
-            query = self._operator(lists_of(reader))
+        open_texts = partial(document_search("$search").texts, documents.engine)
+        with closing(documents.entry_reader(index)) as reader:  # the paths count as read, even if a cursor stays open
+            query = self._operator(open_texts(reader, table.layout, index, documents.has_policies))
         with closing(documents.entry_reader(index)) as reader:
-            lists = lists_of(reader)
-            found = documents.read_ranked(lists.ranked(query.words, query.rows), filter_, documents.few_keys(filter_))
-            if query.is_exact:
-                yield from (scored(match.document, SEARCH_SCORE, abs(rank)) for rank, match in found)
-            else:
-                yield from _rescored(found, query, lists)
-
-
-def _rescored(found: Iterable[tuple[float, Match]], query: ScoredQuery, lists: TextLists) -> Iterator[Document]:
-    """Yields the documents by their exact scores, the best first. `found` has them sorted by minus an upper bound of
-    their score."""
-    score_of = query.scorer(lists)
-    waiting: list[tuple[float, bytes, Document]] = []
-    for bound, match in found:
-        while waiting and waiting[0][0] <= bound * _ROUNDING:
-            yield heapq.heappop(waiting)[2]
-        if (score := score_of(match.document)) is not None:
-            heapq.heappush(waiting, (-score, match.row_key, scored(match.document, SEARCH_SCORE, score)))
-    yield from (document for _, _, document in sorted(waiting))
+            texts = open_texts(reader, table.layout, index, documents.has_policies)
+            found = texts.best(query, lambda ranks: documents.read_ranked(ranks, filter_, documents.few_keys(filter_)))
+            for score, match in found:
+                yield scored(match.document, SEARCH_SCORE, score)
 
 
 # -------------------------------------------------------------------- arguments
@@ -113,13 +91,11 @@ def _words(name: str, argument: object, boost: float) -> _Operator:
             patterns.append(pattern.replace("[", "[[]").replace("?", "[?]"))
     boost *= _boost(options)
 
-    def over(lists: TextLists) -> ScoredQuery:
-        paths = [path for path in named if path in lists.mapping.fields or any(lists.mapping.dynamic.values())]
-        paths += [path for pattern in patterns for path in lists.paths() if fnmatchcase(path, pattern)]
-        parts = [
-            ScoredQuery.in_field(lists, path, query, how, boost) for path in dict.fromkeys(paths) for query in queries
-        ]
-        return ScoredQuery.combined([], parts, [], 1)
+    def over(texts: TextIndex[Q]) -> Q:
+        paths = [path for path in named if texts.may_have(path)]
+        paths += [path for pattern in patterns for path in texts.paths() if fnmatchcase(path, pattern)]
+        parts = [texts.words(path, query, how, boost) for path in dict.fromkeys(paths) for query in queries]
+        return texts.combined([], parts, [], 1)
 
     return over
 
@@ -137,9 +113,9 @@ def _compound(argument: object, boost: float) -> _Operator:
     if not (must or filters or should):
         raise CommandNotSupported("compound needs must, filter or should; mustNot alone is not supported")
     least = integer("minimumShouldMatch", options.get("minimumShouldMatch", 0), 0, len(should))
-    return lambda lists: ScoredQuery.combined(
-        [clause(lists) for clause in must + filters],
-        [clause(lists) for clause in should],
-        [clause(lists) for clause in denied],
+    return lambda texts: texts.combined(
+        [clause(texts) for clause in must + filters],
+        [clause(texts) for clause in should],
+        [clause(texts) for clause in denied],
         least if must or filters else max(least, 1),
     )

@@ -6,7 +6,6 @@ one can be among the best, so neither a filter nor a policy leaves the limit unf
 
 from __future__ import annotations
 
-import heapq
 import math
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
@@ -19,10 +18,8 @@ from phantomdb.frontends.document.indexes.labels import VECTOR_SEARCH
 from phantomdb.frontends.document.scores import VECTOR_SCORE, scored
 from phantomdb.frontends.document.search.arguments import members, object_of, text_of
 from phantomdb.frontends.document.search.indexes import search_index
-from phantomdb.frontends.document.sorting import Descending
 from phantomdb.frontends.document.values import Document, stored
-from phantomdb.query.library.indexes.vectors.nearest import NearestSearch
-from phantomdb.query.library.types.vectors.documents import vector_of
+from phantomdb.plugin import document_search
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.expressions.base import Variables
@@ -52,7 +49,8 @@ class VectorSearch:
                 raise BadValue("$vectorSearch: numCandidates must be omitted when exact is true")
             self._candidates = integer("numCandidates", options["numCandidates"], self._limit, CANDIDATES_MAX)
         self._filter = compile_filter(object_of("$vectorSearch: filter", options.get("filter", {})), variables)
-        if (query := vector_of(stored(options["queryVector"]))) is None:
+        self._library = document_search("$vectorSearch")
+        if (query := self._library.vector_of(stored(options["queryVector"]))) is None:
             raise BadValue("$vectorSearch: queryVector must be an array of finite numbers, or a binary vector")
         self._query = query
 
@@ -60,7 +58,7 @@ class VectorSearch:
         """Yields the nearest documents that also match a later filter, the nearest first."""
         table, query = documents.table.table, self._query
         index = self._index(table)
-        search = NearestSearch(table, index, query)
+        search = self._library.nearest(table, index, query)
         if len(query) // 4 != search.dimensions:
             raise BadValue(
                 f"vector field is indexed with {search.dimensions} dimensions but queried with {len(query) // 4}"
@@ -74,7 +72,9 @@ class VectorSearch:
             else:
                 ranking = search.ranked(documents.engine, reader, documents.table.layout.index(index.id).keys)
                 found = documents.read_ranked(ranking, self._filter, None)
-            best = self._best(found, search)
+            nearest = search.best(found, self._path, self._limit, self._candidates)
+        score_of = _SCORES[search.operator]
+        best = [scored(match.document, VECTOR_SCORE, score_of(distance)) for distance, match in nearest]
         return iter(best) if filter_.tree == TRUE else filter(filter_.matches, best)
 
     def _index(self, table: Table) -> Index:
@@ -82,17 +82,3 @@ class VectorSearch:
             if self._path == dict(index.options).get("path", table.column_by_id(index.columns[0].column or 0).name):
                 return index
         raise BadValue(f"$vectorSearch: {self._path} is not indexed as a vector in {self._name!r}")
-
-    def _best(self, found: Iterable[tuple[float, Match]], search: NearestSearch) -> list[Document]:
-        """Picks the nearest documents from `found`, which is sorted by a lower bound of their distance. Of equally near
-        ones the least _id wins."""
-        score_of = _SCORES[search.operator]
-        best: list[tuple[float, Descending, Document]] = []  # a heap with the worst on top
-        for count, (bound, match) in enumerate(found):
-            if count >= self._candidates and len(best) == self._limit and bound > -best[0][0]:
-                break
-            if (distance := search.distance(match.document, self._path)) is not None:
-                heapq.heappush(best, (-distance, Descending(match.row_key), match.document))
-                if len(best) > self._limit:
-                    heapq.heappop(best)
-        return [scored(document, VECTOR_SCORE, score_of(-negated)) for negated, _, document in sorted(best)[::-1]]

@@ -27,6 +27,7 @@ from phantomdb.frontends.document.indexes.ties import in_order
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.scores import ANY_SCORE, TEXT_SCORE, scored
 from phantomdb.frontends.document.search.indexes import text_index
+from phantomdb.frontends.document.search.text import key_values
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.storage.sizes import bson_size, check_size
 from phantomdb.frontends.document.storage.tables import ID, DocumentTable
@@ -39,6 +40,7 @@ from phantomdb.plugin import (
     RowStore,
     RowTransaction,
     UniqueViolation,
+    document_search,
     utc_now,
 )
 from phantomdb.query._ext.rows.documents import COUNT, ROWS, DocumentScan, Matcher
@@ -48,9 +50,8 @@ from phantomdb.query.tables.collections import SHARD_KEY, with_old_times
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions import TransactionCore
     from phantomdb.frontends.document.arguments import Hint
-    from phantomdb.plugin import Index, QueryEngine
+    from phantomdb.plugin import Index, Phrases, QueryEngine
     from phantomdb.query._ext.rows.writing import DocumentWriter
-    from phantomdb.query.library.indexes.text.phrases import PhraseSearch
 
 FIRST_BATCH = 20  # documents read at once: few at first, then more
 MOST_BATCH = 1000
@@ -232,12 +233,13 @@ class Documents:
         return itertools.chain.from_iterable(ties)
 
     @contextmanager
-    def _text_search(self, filter_: Filter) -> Iterator[PhraseSearch]:
-        from phantomdb.frontends.document.search.text import text_search  # loads all of text search
-
+    def _text_search(self, filter_: Filter) -> Iterator[Phrases]:
+        assert filter_.text is not None
         index = text_index(self.table.table)
         with closing(self.entry_reader(index)) as reader:
-            yield text_search(reader, self, index, filter_)
+            equal = key_values(index, filter_)
+            texts = document_search("$text").texts(self.engine, reader, self.table.layout, index, self.has_policies)
+            yield texts.phrases(filter_.text, equal)
 
     def _by_text(self, filter_: Filter, among: Container[bytes] | None) -> Iterator[Match]:
         """The matches of a filter with $text, the best first. Those of other clauses of an $or have the score 0."""

@@ -8,32 +8,13 @@ any part of an indexed string.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Protocol
 
+from phantomdb.query.collections.search import PhraseQuery
 from phantomdb.query.library.indexes.text import analyzers
 from phantomdb.query.library.indexes.text.analyzers import lower_case, text_analyzer, without_diacritics
 from phantomdb.query.library.indexes.text.documents import key_word
 from phantomdb.query.library.indexes.text.paths import TextLists
 from phantomdb.query.library.indexes.text.selections import AllOf, AnyOf, Word
-
-
-class PhraseQuery(Protocol):
-    """`words` include those of the phrases. `language` None: that of the index."""
-
-    @property
-    def words(self) -> str: ...
-    @property
-    def phrases(self) -> list[str]: ...
-    @property
-    def denied_words(self) -> str: ...
-    @property
-    def denied_phrases(self) -> list[str]: ...
-    @property
-    def language(self) -> str | None: ...
-    @property
-    def keeps_case(self) -> bool: ...
-    @property
-    def keeps_diacritics(self) -> bool: ...
 
 
 class PhraseSearch:

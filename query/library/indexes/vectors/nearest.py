@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import heapq
 import math
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
@@ -16,6 +17,7 @@ from phantomdb.query.plans import plan
 if TYPE_CHECKING:
     from phantomdb.query._ext.rows import EntryReader
     from phantomdb.query.catalog.objects import Index, Table
+    from phantomdb.query.collections.search import F
     from phantomdb.query.engine import QueryEngine
     from phantomdb.query.indexes.keys import OrderedKeys
 
@@ -24,6 +26,11 @@ _MEASURES: dict[str, Callable[[bytes, bytes], float]] = {
     "<#>": Vector.values.negative_inner_product,
     "<->": Vector.values.l2_distance,
 }
+
+
+class _Descending(bytes):
+    __slots__ = ()
+    __lt__, __gt__ = bytes.__gt__, bytes.__lt__
 
 
 class NearestSearch:
@@ -47,6 +54,19 @@ class NearestSearch:
         order = Search(Condition(0, self.operator, (plan.Literal(part.type, None),), part.expression), [value])
         searcher = engine.placement.search(method, self._index, self._table) or method
         return searcher.ranked(reader, keys, self._parts, order, ()).rows
+
+    def best(self, found: Iterable[tuple[float, F]], path: str, limit: int, candidates: int) -> list[tuple[float, F]]:
+        """The nearest documents with their distances. `found` is sorted by a lower bound of the distance, and is read
+        until no later one can be among them. Of equally near ones the least row key wins."""
+        best: list[tuple[float, _Descending, F]] = []  # a heap with the worst on top
+        for count, (bound, match) in enumerate(found):
+            if count >= candidates and len(best) == limit and bound > -best[0][0]:
+                break
+            if (distance := self.distance(match.document, path)) is not None:
+                heapq.heappush(best, (-distance, _Descending(match.row_key), match))
+                if len(best) > limit:
+                    heapq.heappop(best)
+        return [(-negated, match) for negated, _, match in sorted(best, reverse=True)]
 
     def distance(self, document: dict[str, object], path: str) -> float | None:
         """The exact distance of the vector at a path; None: there is none."""
