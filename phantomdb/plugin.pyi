@@ -18,7 +18,8 @@ from phantomdb.core.errors import (
 from phantomdb.core.support.clock import utc_now
 from phantomdb.query._ext.prepared import RunCounter
 from phantomdb.query._ext.rows import EntryReader
-from phantomdb.query._ext.rows.spilling import spooled
+from phantomdb.query._ext.rows.documents import Matcher
+from phantomdb.query._ext.rows.spilling import Holding, KeyCounts, KeyedSpool, Sorter, Spool, size_of, spooled
 from phantomdb.query._ext.values import FieldMismatch
 from phantomdb.query.activity.mistakes import is_mistake, report_mistake
 from phantomdb.query.catalog.catalog import Catalog
@@ -54,6 +55,7 @@ from phantomdb.query.context import current as current_statement
 from phantomdb.query.enforcement.routes import Router
 from phantomdb.query.enforcement.views import view_rows
 from phantomdb.query.engine import Inherited, QueryEngine
+from phantomdb.query.engine.counts import counted
 from phantomdb.query.engine.field_types import FieldTypes
 from phantomdb.query.errors import (
     DatatypeMismatch,
@@ -91,15 +93,17 @@ from phantomdb.query.functions.registry import scalar as scalar_function
 from phantomdb.query.functions.text.quoting import quote_ident
 from phantomdb.query.indexes.conditions import Condition
 from phantomdb.query.indexes.documents import predicate_of
+from phantomdb.query.indexes.formats import is_outdated
 from phantomdb.query.indexes.inverted import Query as TermQuery
 from phantomdb.query.indexes.inverted import TermClass
-from phantomdb.query.indexes.keys import OrderedKeys
+from phantomdb.query.indexes.keys import ByteRange, OrderedKeys, Row
 from phantomdb.query.indexes.method import IndexMethod, Part, Ranking, Search
 from phantomdb.query.indexes.operator_classes import OperatorClass, register_operator_class
-from phantomdb.query.indexes.registry import register_index_method
+from phantomdb.query.indexes.registry import method_of, register_index_method
 from phantomdb.query.indexes.searchable import Searchable
 from phantomdb.query.live.calls import LiveCall
 from phantomdb.query.live.queries import BoundQuery, LiveResult, LiveUpdate
+from phantomdb.query.memory.workspace import Workspace
 from phantomdb.query.planning.known_fields import Field as KnownField
 from phantomdb.query.planning.known_fields import KnownFields
 from phantomdb.query.plans import plan
@@ -121,6 +125,7 @@ from phantomdb.query.support.budgets import explained as budget_error
 from phantomdb.query.support.cancellation import Cancellation
 from phantomdb.query.support.long_calls import check_call, enforcing
 from phantomdb.query.support.structs import PublicStruct
+from phantomdb.query.tables.agreement import check_table
 from phantomdb.query.tables.changes import RowBatch, RowChange
 from phantomdb.query.tables.rows import DEFAULT, HIDDEN, RowTransaction
 from phantomdb.query.tables.statement import RowStatement
@@ -289,14 +294,27 @@ __all__ = [  # noqa: RUF022
     "Ranking",
     "EntryReader",
     "OrderedKeys",
+    "method_of",
+    "is_outdated",
+    "ByteRange",
+    "Row",
     "register_index_method",
     "register_operator_class",
     # Rows
     "RowTransaction",
+    "check_table",
+    "counted",
     "DEFAULT",
     "HIDDEN",
     "RowStatement",
     "spooled",
+    "Workspace",
+    "Holding",
+    "KeyCounts",
+    "KeyedSpool",
+    "Sorter",
+    "Spool",
+    "size_of",
     "TableWriter",
     "RowBatch",
     "RowChange",
@@ -355,6 +373,7 @@ __all__ = [  # noqa: RUF022
     # Collections
     "encode_document",
     "decode_document",
+    "Matcher",
     "Phrases",
     "document_search",
     "TextIndex",

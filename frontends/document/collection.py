@@ -60,11 +60,10 @@ from phantomdb.frontends.document.tailing import Batch, read_on
 from phantomdb.frontends.document.updates.compiler import fast_update
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, Timestamp, order_key
 from phantomdb.frontends.document.watching import ChangeStream
-from phantomdb.plugin import Definitions, LimitExceeded, UniqueViolation
+from phantomdb.plugin import Definitions, Holding, LimitExceeded, UniqueViolation, counted
 from phantomdb.query._ext.rows import STALE
 from phantomdb.query._ext.rows.documents import COUNT, DOCUMENTS
-from phantomdb.query._ext.rows.spilling import Holding
-from phantomdb.query.engine.counts import FEW_ROWS, counted
+from phantomdb.query.engine.counts import FEW_ROWS
 from phantomdb.query.support.hints import lead as add_hints
 
 if TYPE_CHECKING:

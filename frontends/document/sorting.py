@@ -15,8 +15,7 @@ from phantomdb.frontends.document.expressions.base import fail
 from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.scores import is_meta, score_reader
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
-from phantomdb.plugin import Interval
-from phantomdb.query._ext.rows.spilling import size_of
+from phantomdb.plugin import Interval, size_of
 from phantomdb.query.values.numbers import capped_int
 
 SortSpecification = Mapping[str, Any] | Iterable[tuple[str, Any]]

@@ -33,8 +33,7 @@ from phantomdb.frontends.document.values import Document
 from phantomdb.plugin import SnapshotTooOld, Table
 
 if TYPE_CHECKING:
-    from phantomdb.plugin import QueryEngine, RowBatch, RowChange, Session
-    from phantomdb.query.indexes.keys import Row
+    from phantomdb.plugin import QueryEngine, Row, RowBatch, RowChange, Session
 
 _STAGES = ("$addFields", "$match", "$project", "$replaceRoot", "$replaceWith", "$redact", "$set", "$unset")
 _WHEN_THERE = ("updateLookup", "whenAvailable", "required")

@@ -1,4 +1,5 @@
-"""The access path to documents: ranges of the keys of a table or of an index, or the union of several such paths."""
+"""Conditions on the fields of documents, and the access path that serves them: ranges of the keys of a table or of an
+index, or the union of several such paths."""
 
 from __future__ import annotations
 

@@ -13,6 +13,7 @@ empty format means the stored value, which is what releases before format 5 wrot
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from decimal import Context, Decimal
 from functools import partial
@@ -170,6 +171,57 @@ class OrderedKeys:
         else:
             stop = self.prefix_of(equal) + b"\xff" if self.nulls_first[at] else edge
         return start, max(start, stop)
+
+    def class_range(self, equal: Sequence[Value], low: Value, high: Value) -> ByteRange:
+        """The keys whose next value has the class of the bounds and lies between them, as documents compare. Works for
+        values of any class. Bounds that are numbers are inclusive, since keys store numbers with another precision."""
+        at, prefix = len(equal), self.prefix_of(equal)
+        bound = low if low is not None else high
+        first = self.codec.encode((*equal, bound), at + 1)[len(prefix) - len(self.prefix)]
+        mask = 0xFF if self.reversed[at] else 0
+        class_ = first ^ mask
+        begin, end = (
+            (0x20, 0x25) if 0x20 <= class_ <= 0x25 else (0x70, 0x71) if 0x70 <= class_ <= 0x71 else (class_, class_)
+        )
+        start, stop = (
+            (prefix + bytes((begin,)), prefix + bytes((end + 1,)))
+            if not mask
+            else (prefix + bytes((end ^ mask,)), prefix + bytes(((begin ^ mask) + 1,)))
+        )
+        low, high = _widened(low, -math.inf), _widened(high, math.inf)
+        if mask:
+            low, high = high, low
+        if low is not None:
+            start = self.prefix_of((*equal, low))
+        if high is not None:
+            stop = after(self.prefix_of((*equal, high)))
+        return start, max(start, stop)
+
+    def denied_ranges(self, equal: Sequence[Value], operator: str, bound: Value) -> list[ByteRange]:
+        """The keys for which a comparison is false, also since the value is missing or of another class."""
+        is_below = operator in ("lt", "lte")
+        start, stop = self.class_range(equal, None if is_below else bound, bound if is_below else None)
+        edge = self.prefix_of((*equal, _widened(bound, -math.inf if is_below else math.inf)))
+        if is_below != self.reversed[len(equal)]:  # the range ends at the bound, or just after it
+            stop = edge
+        else:
+            start = after(edge)
+        first, last = self.range(equal) if equal else self.all_values()
+        ranges = [(first, start), (stop, max(stop, last))]
+        if not is_below and isinstance(bound, int | float | Decimal) and not isinstance(bound, bool):
+            ranges.append(self.range((*equal, math.nan)))  # its key is after all numbers, but NaN is not greater
+        return ranges
+
+
+def _widened(bound: Value, direction: float) -> Value:
+    """A float has the key of its shortest digits, so an integer or decimal may lie between that key and its value. The
+    next float is beyond both."""
+    if isinstance(bound, int) and abs(bound) <= 2**53:
+        return bound
+    if not isinstance(bound, int | float | Decimal) or (isinstance(bound, Decimal) and bound.is_nan()):
+        return bound
+    near = float(bound)
+    return bound if math.isnan(near) or Decimal(repr(near)) == bound == near else math.nextafter(near, direction)
 
 
 def _conversion(type_: Type, recorded: str) -> Callable[[Value], Any] | None:

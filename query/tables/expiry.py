@@ -12,7 +12,9 @@ import datetime
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.query.catalog.objects import IndexState
+from phantomdb.core._ext.codec import encode
+from phantomdb.query.catalog.objects import FLEXIBLE_KEY, IndexState
+from phantomdb.query.indexes.documents import tree_in
 from phantomdb.query.values import Kind, Value
 
 if TYPE_CHECKING:
@@ -50,6 +52,21 @@ class Expiry:
             if present and _has_passed(min(present), span, now) and layout.covers(row):
                 return False
         return True
+
+    def alive_tree(self, now: datetime.datetime) -> tuple[object, ...] | None:
+        """is_alive() for the documents of a collection, as a filter that a Matcher takes; None: all are alive."""
+        rules: list[tuple[object, ...]] = []
+        for index, span in self.rules:
+            part = index.index.columns[0]
+            path = tuple(map(str, part.path)) or (FLEXIBLE_KEY,)
+            try:
+                last = now - span
+            except OverflowError:  # no date is that old
+                continue
+            gone: tuple[object, ...] = ("lte", path, encode(last))
+            predicate = None if index.index.predicate is None else tree_in(index.index.predicate)
+            rules.append(gone if predicate is None else ("and", predicate, gone))
+        return ("nor", *rules) if rules else None
 
     def expired(self, now: datetime.datetime) -> Iterator[tuple[IndexLayout, ByteRange]]:
         """The index ranges that contain the entries of all rows expired at `now`. They may contain entries of other

@@ -1,4 +1,4 @@
-"""GraphQL as a stranger's plug-in: it knows phantomdb.plugin alone, and works as a wheel of its own."""
+"""What frontends take from below. GraphQL knows phantomdb.plugin alone, and works as a wheel of its own."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ from phantomdb import plugin
 from tests.support.paths import ROOT
 
 GRAPHQL = ROOT / "phantomdb/frontends/graphql"
-NAMES_MAX = 120  # that GraphQL takes; `plan.Scan` counts as one
+GRAPHQL_NAMES_MAX = 120  # `plan.Scan` counts as one
+DOCUMENT_NAMES_MAX = 151
 IMPORT = re.compile(r"^\s*(?:from (phantomdb\S*) c?import (\([^)]*\)|.*)|c?import (phantomdb\S*))", re.MULTILINE)
 
 PROGRAM = """
@@ -49,16 +50,28 @@ def test_each_published_name_loads_and_is_listed_for_type_checkers() -> None:
     assert not hasattr(plugin, "Unpublished")
 
 
-def test_graphql_takes_few_names_and_all_from_the_interface() -> None:
-    modules, names = set(), set()
-    for path in GRAPHQL.rglob("*"):
+def taken_by(frontend: str) -> tuple[set[str], set[str]]:
+    """The modules outside a frontend that it imports, and the names that it takes from them."""
+    own, modules, names = f"phantomdb.frontends.{frontend}", set(), set()
+    for path in (ROOT / "phantomdb/frontends" / frontend).rglob("*"):
         text = path.read_text("utf-8") if path.suffix in (".py", ".pyi", ".pyx", ".pxd") else ""
         for module, imported, whole in IMPORT.findall(text):
-            modules.add(module or whole)
-            names.update(re.findall(r"(\w+)(?: as \w+)?", re.sub("#.*", "", imported)))
+            if not module.startswith(own):
+                modules.add(module or whole)
+                names.update(re.findall(r"(\w+)(?: as \w+)?", re.sub("#.*", "", imported)))
         names.update(re.findall(r"\bplan\.[A-Z]\w+", text))
+    return modules, names - {"plan"}
+
+
+def test_graphql_takes_few_names_and_all_from_the_interface() -> None:
+    modules, names = taken_by("graphql")
     assert modules == {"phantomdb.plugin"}
-    assert len(names - {"plan"}) <= NAMES_MAX, sorted(names)
+    assert len(names) <= GRAPHQL_NAMES_MAX, sorted(names)
+
+
+def test_documents_take_no_more_names() -> None:
+    _, names = taken_by("document")
+    assert len(names) <= DOCUMENT_NAMES_MAX, sorted(names)
 
 
 def python(*arguments: object, cwd: Path, **environment: str) -> str:

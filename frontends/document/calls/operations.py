@@ -26,7 +26,6 @@ from phantomdb.frontends.document.values import MISSING, Document
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.arguments import CollationArgument, Hint, UpdateArgument
-    from phantomdb.query.tables.layout import TableLayout
 
 FilterArgument = Mapping[str, object]
 Projection = Mapping[str, object] | Sequence[str] | None
@@ -126,8 +125,9 @@ class _OfMatches:
         return documents.find(self.filter, self.sort, 0 if self.is_many else 1, self.hint)
 
 
-def _each_once(matches: Iterator[Match], layout: TableLayout) -> Iterator[Match]:
+def _each_once(matches: Iterator[Match], documents: Documents) -> Iterator[Match]:
     """Leaves out the documents that come again under another row key, since an update has changed their shard key."""
+    layout = documents.table.layout
     seen: set[bytes] = set()
     for match in matches:
         if (identity := layout.without_shard_prefix(layout.key_of(match.row_key))) not in seen:
@@ -178,7 +178,7 @@ class Update(_OfMatches):
         documents.aim("update", self.source[1])
         update, matches = self._update_for(documents), self._matches(documents, among)
         if self.is_many and documents.table.table.shard_prefix is not None:
-            matches = _each_once(matches, documents.table.layout)
+            matches = _each_once(matches, documents)
         for match in matches:
             changed = update.apply(match.document, match.position)
             if self.update.gives_all:

@@ -24,8 +24,7 @@ from phantomdb.frontends.document.storage.measures import Measures, may_measure,
 from phantomdb.frontends.document.storage.names import find
 from phantomdb.frontends.document.storage.opening import documents_of
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
-from phantomdb.plugin import CorruptionError, IndexState, Role, Table, denied
-from phantomdb.query.tables.agreement import check_table
+from phantomdb.plugin import CorruptionError, IndexState, Role, Table, check_table, denied
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.storage.documents import Documents

@@ -37,9 +37,8 @@ from phantomdb.frontends.document.filters.conjuncts import FilterTerms, has_oper
 from phantomdb.frontends.document.filters.text import TextQuery, text_query, uses_text, without_text
 from phantomdb.frontends.document.operands import compile_pattern, truncated, type_mask, whole
 from phantomdb.frontends.document.values import SCALARS, Document, Regex
-from phantomdb.plugin import Conjunct, check_call
+from phantomdb.plugin import Conjunct, Matcher, check_call
 from phantomdb.query import context
-from phantomdb.query._ext.rows.documents import Matcher
 
 Tree = tuple[Any, ...]
 Path = tuple[str, ...]

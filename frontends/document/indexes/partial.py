@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from bson.json_util import loads
@@ -23,7 +23,7 @@ def filter_of(text: str) -> object:
         return text
 
 
-def has_all(index: Index, paths: list[str], conjuncts: tuple[Conjunct, ...]) -> bool:
+def has_all(index: Index, paths: list[str], conjuncts: Sequence[Conjunct]) -> bool:
     """Whether the index has every document for which the conjuncts hold."""
     if index.predicate is None:
         return True
@@ -34,7 +34,7 @@ def has_all(index: Index, paths: list[str], conjuncts: tuple[Conjunct, ...]) -> 
     return isinstance(wanted, Mapping) and _implied(wanted, conjuncts)
 
 
-def _is_there(conjuncts: tuple[Conjunct, ...], path: str) -> bool:
+def _is_there(conjuncts: Sequence[Conjunct], path: str) -> bool:
     """Whether the conjuncts need a field at the path. Equality with null does not: a missing field matches, too."""
     return any(
         item.path == path
@@ -45,7 +45,7 @@ def _is_there(conjuncts: tuple[Conjunct, ...], path: str) -> bool:
     )
 
 
-def _implied(wanted: Mapping[str, Any], conjuncts: tuple[Conjunct, ...]) -> bool:
+def _implied(wanted: Mapping[str, Any], conjuncts: Sequence[Conjunct]) -> bool:
     for path, condition in wanted.items():
         if path == "$and":
             if not all(_implied(item, conjuncts) for item in condition):
@@ -68,7 +68,7 @@ _HOLDS = {
 _STRICTER = {"$gt": ("gt",), "$gte": ("gt", "gte"), "$lt": ("lt",), "$lte": ("lt", "lte")}
 
 
-def _follows(path: str, operator: str, value: Any, conjuncts: tuple[Conjunct, ...]) -> bool:
+def _follows(path: str, operator: str, value: Any, conjuncts: Sequence[Conjunct]) -> bool:
     if operator == "$exists":
         return bool(value) and _is_there(conjuncts, path)
     if operator not in _HOLDS:

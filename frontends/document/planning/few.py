@@ -23,8 +23,7 @@ from phantomdb.frontends.document.indexes.access import Sort
 from phantomdb.frontends.document.indexes.ties import is_in_place
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.storage.documents import Documents, Match, PlainDocuments
-from phantomdb.plugin import AccessPath
-from phantomdb.query.engine.counts import counted
+from phantomdb.plugin import AccessPath, counted
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.stages.base import Pipeline

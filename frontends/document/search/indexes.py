@@ -10,9 +10,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document.errors import IndexNotFound
 from phantomdb.frontends.document.indexes.labels import SEARCH, TEXT, VECTOR_SEARCH, Label, label_of
-from phantomdb.plugin import Index, IndexState, Table
-from phantomdb.query.indexes.formats import is_outdated
-from phantomdb.query.indexes.registry import method_of
+from phantomdb.plugin import Index, IndexState, Table, is_outdated, method_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.document.values import Document

@@ -17,7 +17,7 @@ from phantomdb.frontends.document.filters.text import uses_text
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.values import MISSING, Document, decode, pack
-from phantomdb.query.memory.workspace import Workspace
+from phantomdb.plugin import Workspace
 
 Stage = Callable[[Iterable[Document]], Iterator[Document]]
 Pipeline = Sequence[Mapping[str, Any]]

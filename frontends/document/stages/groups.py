@@ -15,8 +15,7 @@ from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.stages.accumulators import Accumulator, compile_accumulator
 from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, stage
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
-from phantomdb.plugin import spooled
-from phantomdb.query._ext.rows.spilling import KeyCounts, KeyedSpool, Sorter, size_of
+from phantomdb.plugin import KeyCounts, KeyedSpool, Sorter, size_of, spooled
 
 GROUP_BYTES = 400  # estimate for a group, and for each of its accumulators
 FREE_BYTES = 1 << 20  # that the groups may take however little the account has left

@@ -14,7 +14,7 @@ from phantomdb.frontends.document.column_order import Types, order_key_in
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import is_regex
 from phantomdb.frontends.document.values import Document, OrderKey
-from phantomdb.query._ext.rows.spilling import Spool
+from phantomdb.plugin import Spool
 
 MOST_DOCUMENTS = 100_000
 

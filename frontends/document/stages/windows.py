@@ -28,8 +28,7 @@ from phantomdb.frontends.document.sorting import compile_sort_key, sort_fields
 from phantomdb.frontends.document.stages.accumulators import ACCUMULATORS, compile_accumulator
 from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, stage
 from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
-from phantomdb.plugin import spooled
-from phantomdb.query._ext.rows.spilling import Sorter
+from phantomdb.plugin import Sorter, spooled
 
 UNBOUNDED, CURRENT = "unbounded", "current"
 _UNIT_MS = {

@@ -36,15 +36,16 @@ from phantomdb.plugin import (
     AccessPath,
     EntryReader,
     IntegrityViolation,
+    Matcher,
     PhantomError,
+    Row,
     RowStore,
     RowTransaction,
     UniqueViolation,
     document_search,
     utc_now,
 )
-from phantomdb.query._ext.rows.documents import COUNT, ROWS, DocumentScan, Matcher
-from phantomdb.query.indexes.keys import Row
+from phantomdb.query._ext.rows.documents import COUNT, ROWS, DocumentScan
 from phantomdb.query.tables.collections import SHARD_KEY, with_old_times
 
 if TYPE_CHECKING:
@@ -460,8 +461,8 @@ class PlainDocuments(Documents):
         )
 
     def _matcher(self, filter_: Filter) -> Matcher | None:
-        if self.table.layout.expiry is not None:
-            alive = self.table.alive(self._clock())
+        if (expiry := self.table.layout.expiry) is not None:
+            alive = expiry.alive_tree(self._clock())
             if alive is not None:
                 return filter_.matcher_of(("and", alive, filter_.tree))
         return filter_.matcher if filter_.tree != TRUE else None

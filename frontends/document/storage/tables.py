@@ -28,7 +28,7 @@ from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.column_order import TypedText, has_own_order
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
 from phantomdb.frontends.document.filters.columns import ColumnOperands
-from phantomdb.frontends.document.filters.compiler import Filter, Tree, compile_filter
+from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
 from phantomdb.frontends.document.filters.validators import Validator
 from phantomdb.frontends.document.indexes.labels import label_of
 from phantomdb.frontends.document.indexes.names import ID_INDEX, shown_name
@@ -36,13 +36,12 @@ from phantomdb.frontends.document.indexes.partial import has_all
 from phantomdb.frontends.document.storage.sizes import bson_size
 from phantomdb.frontends.document.values import MISSING, Document
 from phantomdb.plugin import (
-    ANY,
     DEFAULT,
     FLEXIBLE_KEY,
     HIDDEN,
-    JSON,
     JSON_NULL,
     Bounded,
+    ByteRange,
     Conjunct,
     DatatypeMismatch,
     Index,
@@ -51,20 +50,17 @@ from phantomdb.plugin import (
     OrderedKeys,
     QueryEngine,
     QueryError,
+    Row,
     Table,
     Type,
     Value,
     assigned,
     decode_document,
     encode_document,
+    is_outdated,
 )
 from phantomdb.query.catalog.references import path_of
-from phantomdb.query.indexes.documents import tree_in
-from phantomdb.query.indexes.formats import is_outdated
-from phantomdb.query.indexes.keys import ByteRange, Row
-from phantomdb.query.tables.class_ranges import class_range, denied_ranges
 from phantomdb.query.tables.collections import is_exact_in_keys, with_old_times
-from phantomdb.query.tables.layout import TableLayout
 from phantomdb.query.values.outputs import document_rows
 
 CACHED_SHAPES = 200  # of filters, with the access paths that were chosen for them
@@ -98,7 +94,8 @@ def default_locale(table: Table) -> str:
 class DocumentTable:
     """Base of collections and SQL tables."""
 
-    def __init__(self, engine: QueryEngine, layout: TableLayout) -> None:
+    def __init__(self, engine: QueryEngine, table: Table) -> None:
+        layout = engine.tables.layouts.of(table)
         self.layout, self.table = layout, layout.table
         self.plain = layout.document_rows(engine.store.engine)  # None: only rows can be used
         self.validator = Validator(loads(self.table.validator)) if self.table.validator else None
@@ -195,7 +192,7 @@ class DocumentTable:
         bounds = [bound for bound in (low, high) if bound is not None]
         if self.table.is_flexible and bounds and all(isinstance(bound, datetime.date) for bound in bounds):
             for chosen, kind in itertools.product(self._combinations(keys, equal), datetimes.KINDS[1:]):
-                found.add(class_range(keys, chosen, _lower(low, kind), _upper(high, kind)))
+                found.add(keys.class_range(chosen, _lower(low, kind), _upper(high, kind)))
         return sorted(found)
 
     def unordered_ranges(self, keys: OrderedKeys, equal: Sequence[Sequence[object]]) -> list[ByteRange]:
@@ -209,10 +206,6 @@ class DocumentTable:
     def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[object]], denied: Conjunct) -> list[ByteRange]:
         """The ranges of keys for whose next value the condition `denied` is false."""
         raise NotImplementedError
-
-    def alive(self, now: datetime.datetime) -> Tree | None:
-        """A filter for documents that have not expired; None: they never do."""
-        return None
 
     # ---- rows
 
@@ -253,23 +246,6 @@ class CollectionTable(DocumentTable):
         # in an index from SQL an array may be one value, so that its elements cannot be found
         return index.is_primary or (index.is_multi_key and super().covers(index, conjuncts))
 
-    def alive(self, now: datetime.datetime) -> Tree | None:
-        expiry = self.layout.expiry
-        if expiry is None:
-            return None
-        rules: list[Tree] = []
-        for index, span in expiry.rules:
-            part = index.index.columns[0]
-            path = tuple(map(str, part.path)) or (ID,)
-            try:
-                last = now - span
-            except OverflowError:  # no date is that old
-                continue
-            gone: Tree = ("lte", path, encode_document(last))
-            predicate = None if index.index.predicate is None else tree_in(index.index.predicate)
-            rules.append(gone if predicate is None else ("and", predicate, gone))
-        return ("nor", *rules) if rules else None
-
     def encoded(self, row_key: bytes, row: Row) -> bytes:
         identity, stored = row
         shown: object = stored
@@ -291,8 +267,9 @@ class CollectionTable(DocumentTable):
     def field_column(self, path: str) -> FieldColumn | None:
         steps = tuple(path.split("."))
         if steps[0] == ID:
-            return FieldColumn(self.table.columns[0].id, ANY) if len(steps) == 1 else None
-        return None if any(step.isdigit() for step in steps) else FieldColumn(self.table.columns[1].id, JSON, steps)
+            return FieldColumn(self.table.columns[0].id, self.table.columns[0].type) if len(steps) == 1 else None
+        fields = self.table.columns[1]
+        return None if any(step.isdigit() for step in steps) else FieldColumn(fields.id, fields.type, steps)
 
     def index_keys(self, index: Index | None) -> list[tuple[str, int]]:
         if index is None:
@@ -316,7 +293,7 @@ class CollectionTable(DocumentTable):
             for part in (
                 keys.range((*chosen, math.nan)),
                 keys.range((*chosen, cast("Value", MinKey()))),
-                class_range(keys, chosen, {}, None),
+                keys.class_range(chosen, {}, None),
             )
         ]
         if not equal:
@@ -344,7 +321,7 @@ class CollectionTable(DocumentTable):
         if low is None and high is None:
             return sorted(set(map(keys.range, combinations)))
         first, last = _lower(low), _upper(high)
-        return sorted({class_range(keys, chosen, first, last) for chosen in combinations})
+        return sorted({keys.class_range(chosen, first, last) for chosen in combinations})
 
     def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[object]], denied: Conjunct) -> list[ByteRange]:
         bound = (_lower if denied.operator in ("lt", "lte") else _upper)(denied.value)
@@ -353,7 +330,7 @@ class CollectionTable(DocumentTable):
             {
                 part
                 for values_ in self._combinations(keys, equal)
-                for part in denied_ranges(keys, values_, denied.operator, bound)
+                for part in keys.denied_ranges(values_, denied.operator, bound)
             }
         )
 
@@ -367,11 +344,11 @@ class CollectionTable(DocumentTable):
 class SqlTable(DocumentTable):
     """A strict table."""
 
-    def __init__(self, engine: QueryEngine, layout: TableLayout) -> None:
-        super().__init__(engine, layout)
+    def __init__(self, engine: QueryEngine, table: Table) -> None:
+        super().__init__(engine, table)
         self.names = [column.name for column in self.table.columns]
         self.has_own_id = ID in self.names
-        self._key_positions = layout.key_positions
+        self._key_positions = self.layout.key_positions
         self._in_documents = document_rows([column.type for column in self.table.columns])
         self._shown = [_dated_all if _needs_dating(column.type) else _dated for column in self.table.columns]
         types = {column.name: column.type for column in self.table.columns}
@@ -610,6 +587,5 @@ def document_table(engine: QueryEngine, table: Table) -> DocumentTable:
     cache = engine.shared(_Tables, engine).by_id
     documents = cache.get(table.id)
     if documents is None or documents.table is not table:
-        layout = engine.tables.layouts.of(table)
-        documents = cache[table.id] = (CollectionTable if table.is_flexible else SqlTable)(engine, layout)
+        documents = cache[table.id] = (CollectionTable if table.is_flexible else SqlTable)(engine, table)
     return documents

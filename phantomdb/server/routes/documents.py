@@ -190,7 +190,7 @@ def _offer(call: Call[Any], collection: str, document: object) -> None:
     node answers."""
     if (offer := call.request.scope["state"].get("offer")) is None or not isinstance(document, dict):
         return
-    from phantomdb.frontends.document.sharding import hash_slot_of
+    from phantomdb.server.document_slots import hash_slot_of
 
     if (target := TARGET.get()).schema not in (None, DEFAULT_SCHEMA):
         return

@@ -37,13 +37,22 @@ class _Search:
 
         return TEXT_LANGUAGES
 
-    def mapping(self, default: Analysis, fields: Mapping[str, Analysis], dynamic: dict[str, bool], language_field: str = "", keys: tuple[str, ...] = ()) -> str:
+    def mapping(
+        self,
+        default: Analysis,
+        fields: Mapping[str, Analysis],
+        dynamic: dict[str, bool],
+        language_field: str = "",
+        keys: tuple[str, ...] = (),
+    ) -> str:
         from phantomdb.query.library.indexes.text.documents import TextField, TextMapping
 
         named = {path: TextField(*analysis) for path, analysis in fields.items()}
         return json.encode(TextMapping(TextField(*default), named, dynamic, language_field, keys)).decode()
 
-    def texts(self, engine: QueryEngine, reader: EntryReader, layout: TableLayout, index: Index, has_policies: bool) -> TextSearches:
+    def texts(
+        self, engine: QueryEngine, reader: EntryReader, layout: TableLayout, index: Index, has_policies: bool
+    ) -> TextSearches:
         from phantomdb.query.library.indexes.text.searches import TextSearches
 
         return TextSearches(reader, layout.index(index.id), layout.table, has_policies, engine.placement.search)

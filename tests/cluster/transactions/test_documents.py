@@ -15,8 +15,8 @@ import pytest
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.requests import Requests
-from phantomdb.frontends.document.sharding import hash_slot_in
 from phantomdb.server.cluster.relay import Relay
+from phantomdb.server.document_slots import hash_slot_in
 from phantomdb.server.node import receipts
 from phantomdb.server.node.mongo.gateway import Gateway
 from tests.support.cluster.lock_clients import lead_root

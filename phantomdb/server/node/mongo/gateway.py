@@ -12,9 +12,9 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.document.sharding import hash_slot_of
 from phantomdb.query.errors import StatementCancelled
 from phantomdb.server.delivery import Delivery
+from phantomdb.server.document_slots import hash_slot_of
 from phantomdb.server.node.remote_sessions.frames import CANCEL, DATA, DECLINED
 
 if TYPE_CHECKING:

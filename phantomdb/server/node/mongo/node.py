@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 import bson
 
 from phantomdb.core.errors import CommitUnknown
-from phantomdb.frontends.document.sharding import hash_slot_in, shard_fields
 from phantomdb.frontends.document.storage.names import schemas
 from phantomdb.frontends.document.storage.sizes import OPTIONS
 from phantomdb.frontends.document.wire.failures import TransactionTooOld
@@ -22,6 +21,7 @@ from phantomdb.protocol.errors import AnswerLost
 from phantomdb.protocol.values import packed
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind
+from phantomdb.server.document_slots import hash_slot_in, shard_fields
 from phantomdb.server.node.mongo.gateway import Gateway
 from phantomdb.server.node.receipt_store import SESSION_BYTES, ReceiptStore
 from phantomdb.server.node.receipts import Receipts, ShardKey, Superseded

@@ -28,7 +28,9 @@ class TextSearches(TextLists):
     def words(self, path: str, text: str, how: str, boost: float) -> ScoredQuery:
         return ScoredQuery.in_field(self, path, text, how, boost)
 
-    def combined(self, must: Sequence[ScoredQuery], should: Sequence[ScoredQuery], denied: Sequence[ScoredQuery], least: int) -> ScoredQuery:
+    def combined(
+        self, must: Sequence[ScoredQuery], should: Sequence[ScoredQuery], denied: Sequence[ScoredQuery], least: int
+    ) -> ScoredQuery:
         return ScoredQuery.combined(must, should, denied, least)
 
     def best(self, query: ScoredQuery, read: Callable[[Ranks], Iterable[tuple[float, F]]]) -> Iterator[tuple[float, F]]:
