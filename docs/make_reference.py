@@ -36,11 +36,12 @@ Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
 
 @cache
 def source_of(module: str) -> str:
-    """The text of one of PhantomDB's modules, or of its stub. Raises LookupError for a module of another package."""
+    """The text of one of PhantomDB's modules, or of its stubs. Raises LookupError for a module of another package."""
     if not module.startswith("phantomdb"):
         raise LookupError(f"{module} is not part of PhantomDB")
     path = Path(str(sys.modules[module].__file__))
-    return (path if path.suffix == ".py" else path.with_name(f"{module.rpartition('.')[2]}.pyi")).read_text("utf-8")
+    files = [path] if path.suffix == ".py" else sorted(path.parent.glob("*.pyi"))
+    return "".join(file.read_text("utf-8") for file in files)
 
 
 @cache
