@@ -18,7 +18,7 @@ from phantomdb import errors
 PACKAGE = Path(phantomdb.__file__).parent
 # Their errors reach a client as a status, a number or a SQLSTATE, or are printed; or nodes tell them to each other.
 NOT_RAISED_IN_PROGRAMS = ("cli/", "cluster/", "frontends/document/wire/", "frontends/postgres/", "server/")
-CAUGHT_INSIDE = {"UnknownScale", "LockAwaited", "NotPlain", "OutOfBounds", "Outgrown", "StorageFailed"}
+CAUGHT_INSIDE = {"UnknownScale", "LockAwaited", "NotPlain", "NotRun", "OutOfBounds", "Outgrown", "StorageFailed"}
 
 
 def module_name(path: Path) -> str:

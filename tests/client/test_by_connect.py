@@ -14,7 +14,7 @@ from tests.support.suites import suite_folder
 FILES = {
     "conformance/test_mongomock_suite.py": "find_returns_cursors or aggregate_filter_wrong_options",
     "frontends/document/test_collections.py": "",
-    "phantomdb/files/test_dialects.py": "",
+    "files/test_dialects.py": "",
     "frontends/graphql/test_collections.py": "",
     "query/tables/test_interval_keys.py": "",
     "embedded/test_one_moment.py": "",

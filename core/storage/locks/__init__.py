@@ -5,7 +5,7 @@
     holder.py    a transaction's side: its locks on rows and tables, and its savepoints
     advisory.py  a session's side: the advisory locks that outlast its transactions
 
-A lock on a row is kept in the engine, where every commit meets it (_ext/storage/transactions/intents.pxd). Whoever
+A lock on a row is kept in the engine, where every commit meets it (_ext/storage/concurrency/intents.pxd). Whoever
 meets one waits here, for the end of the transaction that holds it.
 """
 

@@ -1,4 +1,4 @@
-"""What the row executor must know of a window function to plan it, and _ext/kernels/windows.pyx to compute it.
+"""What the row executor must know of a window function to plan it, and _ext/rows/windows.pyx to compute it.
 
 Pure window functions come from functions/windows.py; an aggregate adds the rows of its frame by its definition.
 """

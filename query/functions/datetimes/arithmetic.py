@@ -1,4 +1,5 @@
-"""justify_*() of intervals and OVERLAPS of periods, as PostgreSQL has them. Arithmetic is in _ext/values/dates.pyx."""
+"""justify_*() of intervals and OVERLAPS of periods, as PostgreSQL has them. Arithmetic is in
+_ext/values/kernels/dates.pyx."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The digits of extract(), and date_trunc() of intervals and in a named zone.
 
-_ext/values/dates.pyx has the units, extract(), and date_trunc() of timestamps.
+_ext/values/kernels/dates.pyx has the units, extract(), and date_trunc() of timestamps.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Dates, times and intervals: operators, constructors, and the clock.
 
-_ext/values/dates.pyx, arithmetic.py and fields.py have the definitions. This module gives
+_ext/values/kernels/dates.pyx, arithmetic.py and fields.py have the definitions. This module gives
 each its names, types and DuckDB's SQL; duckdb_sql.py has the longer SQL.
 """
 

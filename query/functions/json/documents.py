@@ -1,4 +1,4 @@
-"""The rarer functions of jsonb. _ext/values/documents.pyx has those that read, merge and change at a path."""
+"""The rarer functions of jsonb. _ext/values/kernels/documents.pyx has those that read, merge and change at a path."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Functions on text: joining, cutting, padding, case. Lengths count characters, positions begin at 1.
 
-The common ones are defined in _ext/kernels/texts.pyx.
+The common ones are defined in _ext/values/kernels/texts.pyx.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
     to_char(2024-02-29 08:05, 'FMDay, FMDDth Month YYYY, HH12:MI AM')   ->   'Thursday, 29th February  2024, 08:05 AM'
 
-Patterns that need a calendar day raise InvalidDatetime for an interval. _ext/values/dates.pyx writes the parts.
+Patterns that need a calendar day raise InvalidDatetime for an interval. _ext/values/kernels/dates.pyx writes the parts.
 """
 
 from __future__ import annotations
