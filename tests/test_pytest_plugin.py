@@ -131,7 +131,9 @@ UNUSED = """
 import sys
 
 def test_nothing_else_is_loaded():
-    assert {name for name in sys.modules if name.startswith("phantomdb")} == {"phantomdb", "phantomdb.pytest_plugin"}
+    assert {name for name in sys.modules if name.startswith("phantomdb")} == {
+        "phantomdb", "phantomdb.pytest_plugin", "phantomdb.query"
+    }
 
 def test_the_package_is_not_rewritten():
     import pytest

@@ -1,9 +1,9 @@
 """The compiled half of the store. Every other extension stands on it, so this is where a missing build shows."""
 
-try:
-    import phantomdb._cython  # type: ignore[import-not-found]  # noqa: F401
-except ModuleNotFoundError:
+import os
+
+if not any(name.endswith(".so") for name in os.listdir(os.path.join(__path__[0], "support"))):
     raise ModuleNotFoundError(
-        f"the source folder of {__file__} is not compiled, and Python prefers it to an installed PhantomDB: "
+        f"{__path__[0]} is not compiled, and Python prefers this source folder to an installed PhantomDB: "
         "start your program in another folder, or run `make build` in this one"
-    ) from None
+    )

@@ -45,7 +45,7 @@ def sources() -> dict[Path, str]:
 @cache
 def imports() -> list[tuple[Path, int, str]]:
     """Each import of a module of ours: its file, its line, and the module."""
-    modules, found = {*sources().values(), "phantomdb._cython"}, []
+    modules, found = set(sources().values()), []
     for path, own in sources().items():
         text = DOCSTRING.sub(lambda found: "\n" * found[0].count("\n"), path.read_text("utf-8"))
         for name, offset in named_in(text):
@@ -60,7 +60,7 @@ def completed(graph):
     """The linter takes the import of an extension, which it does not know, for one of `phantomdb` itself."""
     for module in graph.find_modules_that_directly_import("phantomdb"):
         graph.remove_import(importer=module, imported="phantomdb")
-    for module in {*sources().values(), "phantomdb._cython"}:
+    for module in sources().values():
         graph.add_module(module)
     for path, line, module in imports():
         if not graph.direct_import_exists(importer=sources()[path], imported=module):

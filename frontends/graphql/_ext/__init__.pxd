@@ -1,2 +1,0 @@
-# The declarations of this extension, each after those that it needs.
-include "buffers.pxd"

@@ -1,0 +1,1 @@
+"""A growing array of bytes, for Cython alone."""
